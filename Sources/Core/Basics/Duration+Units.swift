@@ -14,6 +14,9 @@ extension Duration {
   /// The whole nanoseconds, as Raft takes them: 0 if the duration is negative.
   package var nanoseconds: UInt64 { UInt64(clamping: wholeNanoseconds) }
 
+  /// The length without its sign.
+  package var magnitude: Duration { self < .zero ? .zero - self : self }
+
   private func count(of unit: Int128) -> Int64 { Int64(clamping: attoseconds / unit) }
 }
 

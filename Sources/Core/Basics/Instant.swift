@@ -33,4 +33,14 @@ package struct Instant: Hashable, Comparable, Sendable {
   }
 
   package static func += (instant: inout Instant, span: Duration) { instant = instant + span }
+
+  /// Returns the time since another instant; zero if that one is later.
+  package func elapsed(since start: Instant) -> Duration { self > start ? self - start : .zero }
+
+  /// Returns the next instant that is a whole number of steps after `zero`. Timers that use it wake
+  /// together.
+  /// - Precondition: `step` is at least a nanosecond.
+  package func nextMultiple(of step: Duration) -> Instant {
+    Instant(nanoseconds: nanoseconds - nanoseconds % step.nanoseconds) + step
+  }
 }

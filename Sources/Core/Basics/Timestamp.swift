@@ -1,5 +1,8 @@
 /// A time in milliseconds since 1970-01-01 UTC.
 package struct Timestamp: Hashable, Comparable, Sendable {
+  /// The start of 1970.
+  package static let epoch: Timestamp = Timestamp(milliseconds: 0)
+
   package let milliseconds: Int64
   package init(milliseconds: Int64) { self.milliseconds = milliseconds }
   package static func < (a: Timestamp, b: Timestamp) -> Bool { a.milliseconds < b.milliseconds }
@@ -9,13 +12,6 @@ package struct Timestamp: Hashable, Comparable, Sendable {
 
   /// The whole seconds since 1970.
   package var seconds: Int64 { milliseconds / 1000 }
-
-  /// Returns this time plus `seconds`, clamped to the range.
-  package func adding(seconds: Int64) -> Timestamp {
-    let (product, overflow) = seconds.multipliedReportingOverflow(by: 1000)
-    let (sum, overflow2) = milliseconds.addingReportingOverflow(product)
-    return Timestamp(milliseconds: overflow || overflow2 ? (seconds < 0 ? .min : .max) : sum)
-  }
 
   /// Returns a later time, clamped to the range. Fractions of a millisecond are dropped.
   package static func + (time: Timestamp, span: Duration) -> Timestamp {

@@ -3,6 +3,8 @@
 // Values have up to 1.5 MiB, and each request is read on every control-plane node. Generated code
 // would copy each value into an object of its own.
 
+import Basics
+
 /// A message that is not valid.
 package struct MalformedMessage: Error, CustomStringConvertible {
   package let description: String
@@ -45,17 +47,13 @@ package struct ProtobufReader {
     }
   }
 
+  @inline(__always)
   private mutating func varint() throws(MalformedMessage) -> UInt64 {
-    var value: UInt64 = 0
-    var shift: UInt64 = 0
-    while position < bytes.endIndex, shift < 64 {
-      let byte = bytes[position]
-      position += 1
-      value |= UInt64(byte & 0x7f) << shift
-      if byte < 0x80 { return value }
-      shift += 7
+    do {
+      return try Varint.read(at: &position, end: bytes.endIndex, .truncating) { bytes[$0] }
+    } catch {
+      throw MalformedMessage("a number has no end")
     }
-    throw MalformedMessage("a number has no end")
   }
 
   private mutating func fixed(_ count: Int) throws(MalformedMessage) -> UInt64 {

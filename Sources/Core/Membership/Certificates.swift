@@ -102,8 +102,8 @@ extension Member {
 }
 
 extension Cluster {
-  /// How long after its join a node may get certificates, in seconds.
-  private static var certificatePeriod: Int64 { 3600 }
+  /// How long after its join a node may get certificates.
+  private static var certificatePeriod: Duration { .seconds(3600) }
 
   /// Records a certificate. Only nodes without a key get one, and only one for each subject, since
   /// they cannot prove who they are.
@@ -122,7 +122,7 @@ extension Cluster {
     if let token = member.token.flatMap({ token($0) }), let revocation = token.revocation {
       throw .tokenRevoked(token.id, revocation)
     }
-    guard context.at <= member.joined.adding(seconds: Self.certificatePeriod) else {
+    guard context.at <= member.joined + Self.certificatePeriod else {
       throw refuse("it joined more than an hour ago")
     }
     if let why = contradiction(issued) { throw refuse(why) }

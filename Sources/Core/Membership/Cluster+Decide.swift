@@ -49,7 +49,7 @@ extension Cluster {
       case .issueCertificate(let issued): try issue(issued, context)
       case .foundDatastore: try foundDatastore(context)
       case .recordBackup(let taken): try record(taken, context)
-      case .rotateAuthority(let step): try rotate(step, context)
+      case .rotateCA(let step): try rotate(step, context)
       case .setUp(let event): try setup.decide(event, in: self, context)
       }
     if case .append(let envelope, _) = decision {
@@ -86,8 +86,8 @@ extension Cluster {
     }
   }
 
-  /// How far ahead a client's clock may be when it creates a command id, in seconds.
-  private static let maximumClockLead: Int64 = 3600
+  /// How far ahead a client's clock may be when it creates a command id.
+  private static let maximumClockLead = Duration.seconds(3600)
 
   /// Returns the result of a command that was executed before; nil for a new one.
   private func priorDecision(_ context: DecisionContext) throws(Refusal) -> Decision? {
@@ -106,7 +106,7 @@ extension Cluster {
     // If a forgotten id came from a clock that was ahead, new ids look older than it.
     let isComparable = recentCommands.forgottenUntil.map { $0 <= context.clock } ?? true
     if isComparable, recentCommands.mayHaveForgotten(id) { throw .commandForgotten(id) }
-    if id.creationTime > context.at.adding(seconds: Cluster.maximumClockLead) {
+    if id.creationTime > context.at + Cluster.maximumClockLead {
       throw .commandFromFuture(id)
     }
     return nil
@@ -194,7 +194,7 @@ extension Cluster {
     let member = try controlPlaneMember(id)
     if member.isSuspected { return already(lastIndex) }
     if member.suspicions.count >= Member.suspicionLimit, let first = member.suspicions.first,
-      first > context.clock.adding(seconds: -3600), first <= context.clock
+      first > context.clock - .seconds(3600), first <= context.clock
     {
       throw .suspectedTooOften(member.name, since: first)
     }

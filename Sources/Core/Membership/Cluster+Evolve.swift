@@ -240,7 +240,9 @@ extension Cluster {
   }
 
   /// Ends a membership. The node stays listed until it is removed or replaced.
-  mutating func deactivate(_ id: NodeID, _ how: DepartedNode.How, _ recorded: RecordedEvent) {
+  mutating func deactivate(
+    _ id: NodeID, _ how: DepartedNode.DepartureKind, _ recorded: RecordedEvent
+  ) {
     recordDeparture(id, how, recorded)
     members.update(id) {
       $0.state = .left(index: recorded.index, time: recorded.envelope.time)
@@ -324,7 +326,9 @@ extension Cluster {
     }
   }
 
-  mutating func recordDeparture(_ id: NodeID, _ how: DepartedNode.How, _ recorded: RecordedEvent) {
+  mutating func recordDeparture(
+    _ id: NodeID, _ how: DepartedNode.DepartureKind, _ recorded: RecordedEvent
+  ) {
     guard let member = members[id] else { return }
     tombstones.append(
       DepartedNode(

@@ -8,10 +8,10 @@ extension Cluster {
     throws(Refusal) -> Decision
   {
     let member = try activeMember(request.target)
-    if let seconds = request.seconds, !(1...longestMaintenance).contains(seconds) {
+    if let duration = request.duration, !Self.maintenanceDurations.contains(duration) {
       throw .requestInvalid("maintenance lasts from 1 s to 366 days, or until it is ended")
     }
-    let until = request.seconds.map { context.clock.adding(seconds: $0) }
+    let until = request.duration.map { context.clock + $0 }
     if let maintenance = member.maintenance, maintenance.until == until {
       return already(maintenance.index)
     }
@@ -38,7 +38,7 @@ extension Cluster {
     }
   }
 
-  private var longestMaintenance: Int64 { 366 * 86_400 }
+  private static let maintenanceDurations = Duration.seconds(1)...Duration.seconds(366 * 86_400)
 
   /// Returns the active node with this name, id or address.
   package func activeMember(_ target: String) throws(Refusal) -> Member {

@@ -102,7 +102,7 @@ extension Cluster {
   /// Whether the state records which commands were executed.
   package var remembersCommands: Bool { recentCommands.isEnabled }
 
-  /// The same state without its record of executed commands.
+  /// This state without its record of executed commands.
   package var withoutCommands: Cluster {
     var bare = self
     bare.recentCommands = RecentCommands(isEnabled: false)

@@ -35,7 +35,7 @@ package indirect enum Command: Hashable, Sendable {
   /// A control-plane node wrote a backup.
   case recordBackup(BackupTaken)
   /// The next step in replacing the Kubernetes CA.
-  case rotateAuthority(CARotation)
+  case rotateCA(CARotation)
   /// A change of the settings or the users of Kubernetes, or a step of a rollout.
   case setUp(SetupEvent)
 
@@ -63,11 +63,11 @@ package indirect enum Command: Hashable, Sendable {
   package struct EnterMaintenance: Hashable, Sendable {
     /// A name, an id, or an address (with or without port).
     package var target: String
-    /// The duration in seconds; nil to last until an operator ends it.
-    package var seconds: Int64?
-    package init(target: String, seconds: Int64?) {
+    /// In whole seconds; nil to last until an operator ends it.
+    package var duration: Duration?
+    package init(target: String, duration: Duration?) {
       self.target = target
-      self.seconds = seconds
+      self.duration = duration
     }
   }
 

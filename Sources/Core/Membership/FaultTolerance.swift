@@ -33,7 +33,7 @@ package struct FaultTolerance: Hashable, Sendable {
   /// without a quorum.
   package var canLose: Int { max(0, halves.map(\.margin).min() ?? 0) }
 
-  /// The same as `canLose` with a quorum. Without one, minus the number of missing healthy voters.
+  /// With a quorum, equal to `canLose`. Without one, minus the number of missing healthy voters.
   package var margin: Int { halves.map(\.margin).min() ?? 0 }
 
   /// The healthy voters of both halves, sorted.

@@ -93,7 +93,7 @@ extension Endpoints {
 /// A former member. It is kept forever, so that its key is never admitted again.
 package struct DepartedNode: Hashable, Sendable, Identifiable {
   /// The way in which a node departed.
-  package enum How: Hashable, Sendable {
+  package enum DepartureKind: Hashable, Sendable {
     case left
     case removed(forced: Bool)
     /// A new identity of the same or another machine replaced it.
@@ -106,14 +106,14 @@ package struct DepartedNode: Hashable, Sendable, Identifiable {
   package var node: NodeID
   package var name: String
   package var key: Digest
-  package var how: How
+  package var how: DepartureKind
   package var index: UInt64
   package var time: Timestamp
   package var actor: String
   package var reason: String
 
   package init(
-    node: NodeID, name: String, key: Digest, how: How, index: UInt64, time: Timestamp,
+    node: NodeID, name: String, key: Digest, how: DepartureKind, index: UInt64, time: Timestamp,
     actor: String, reason: String
   ) {
     self.node = node

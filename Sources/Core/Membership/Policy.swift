@@ -40,8 +40,14 @@ package struct Policy: Hashable, Sendable {
       datastoreLimit: change.datastoreLimit ?? datastoreLimit)
   }
 
-  /// `suspectAfter` and `recoverAfter` unless they are set, in milliseconds.
-  package static let defaultDelay: UInt32 = 10_000
+  /// `suspectAfter` and `recoverAfter` unless they are set.
+  package static let defaultDelay: Duration = .seconds(10)
+
+  /// How long a node is out of contact before it is suspected.
+  package var suspectDelay: Duration { suspectAfter.map { .milliseconds($0) } ?? Self.defaultDelay }
+
+  /// How long a suspected node is in contact before it has recovered.
+  package var recoverDelay: Duration { recoverAfter.map { .milliseconds($0) } ?? Self.defaultDelay }
 
   /// The allowed values of `suspectAfter` and `recoverAfter`, in milliseconds. With less, nodes
   /// would be suspected during elections.
@@ -62,7 +68,7 @@ package struct Policy: Hashable, Sendable {
     for time in [suspectAfter, recoverAfter].compactMap({ $0 })
     where !Policy.allowedDelays.contains(time) {
       return
-        "\(formattedDuration(milliseconds: time)) is no time to judge a node by: a shorter "
+        "\(formattedDuration(.milliseconds(time))) is no time to judge a node by: a shorter "
         + "silence than 3 s"
         + " may be an election, and after more than 1 h nobody waits. Choose 3s to 1h"
     }

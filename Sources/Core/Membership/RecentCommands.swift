@@ -31,10 +31,10 @@ package struct RecentCommands: Equatable, Sendable {
 
   /// The maximum number of commands.
   package static let limit = 10_000
-  /// The maximum age of a command, in milliseconds of log time.
-  package static let maximumAge: Int64 = 24 * 3600 * 1000
-  /// The part of an idle period that counts towards the age, in milliseconds.
-  private static let maximumIdleTime: Int64 = 3600 * 1000
+  /// The maximum age of a command, in the log's time.
+  package static let maximumAge: Duration = .seconds(24 * 3600)
+  /// The part of an idle period that counts towards the age.
+  private static let maximumIdleTime = Duration.seconds(3600)
 
   /// The commands, in log order.
   private var commands = OrderedMap<ExecutedCommand>()
@@ -88,19 +88,19 @@ package struct RecentCommands: Equatable, Sendable {
   /// Discounts idle time beyond one hour. A wrong clock can advance log time by a year, and
   /// commands that were executed just before may still be repeated.
   private mutating func discountIdleTime(until now: Timestamp) {
-    let gap = now.milliseconds &- newestTime.milliseconds &- RecentCommands.maximumIdleTime
-    guard gap > 0, commands.count > 0 else { return }
-    newestTime = Timestamp(milliseconds: newestTime.milliseconds &+ gap)
+    let gap = now - newestTime - RecentCommands.maximumIdleTime
+    guard gap > .zero, commands.count > 0 else { return }
+    newestTime = newestTime + gap
     commands = OrderedMap(
       commands.all.map { command in
         var command = command
-        command.time = Timestamp(milliseconds: command.time.milliseconds &+ gap)
+        command.time = command.time + gap
         return command
       })
   }
 
   private mutating func prune(now: Timestamp) {
-    let horizon = now.adding(seconds: -RecentCommands.maximumAge / 1000)
+    let horizon = now - RecentCommands.maximumAge
     while let oldest = commands.first,
       commands.count > RecentCommands.limit || oldest.time < horizon
     {

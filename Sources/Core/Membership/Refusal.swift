@@ -74,19 +74,19 @@ package enum Refusal: Error, Hashable, Sendable {
 
   /// The voters that would have no reachable majority.
   package struct QuorumLoss: Hashable, Sendable {
-    package enum When: Hashable, Sendable {
+    package enum LossTiming: Hashable, Sendable {
       /// The current voters, who must commit the change.
       case now
       /// The voters after the change.
       case after
     }
-    package var when: When
+    package var when: LossTiming
     /// The names of the voters.
     package var voters: [String]
     /// The names of the reachable voters.
     package var reachable: [String]
     package var needed: Int
-    package init(when: When, voters: [String], reachable: [String], needed: Int) {
+    package init(when: LossTiming, voters: [String], reachable: [String], needed: Int) {
       self.when = when
       self.voters = voters
       self.reachable = reachable

@@ -61,7 +61,7 @@ package enum RolePolicy {
     guard !plan.candidates.isEmpty else {
       throw .lastControlPlane(name, dependents: cluster.activeCount - 1)
     }
-    func loss(_ when: Refusal.QuorumLoss.When, _ voters: [NodeID]) -> Refusal {
+    func loss(_ when: Refusal.QuorumLoss.LossTiming, _ voters: [NodeID]) -> Refusal {
       .quorumLoss(
         name,
         Refusal.QuorumLoss(

@@ -1,5 +1,7 @@
 // Writes metrics as Prometheus reads them: its text format, version 0.0.4.
 
+import Basics
+
 /// A page of metrics. Each has a type and a help text, and all its values stand together.
 package struct MetricsPage: Sendable {
   package enum Kind: String, Sendable {
@@ -72,5 +74,5 @@ package struct MetricsPage: Sendable {
     }.joined(separator: ",")
   }
 
-  private static func seconds(_ nanoseconds: UInt64) -> Double { Double(nanoseconds) / 1e9 }
+  private static func seconds(_ duration: Duration) -> Double { Double(duration.nanoseconds) / 1e9 }
 }

@@ -6,10 +6,11 @@ package func counted(_ count: Int, _ noun: String) -> String {
 }
 
 /// Returns a duration in the largest unit that divides it, as in `5 s`, `90 min` or `1 h`.
-package func formattedDuration(milliseconds: some BinaryInteger) -> String {
+package func formattedDuration(_ duration: Duration) -> String {
+  let milliseconds = Int(clamping: duration.attoseconds / 1_000_000_000_000_000)
   for (length, unit) in [(3_600_000, "h"), (60_000, "min"), (1000, "s")]
-  where milliseconds > 0 && Int(milliseconds) % length == 0 {
-    return "\(Int(milliseconds) / length) \(unit)"
+  where milliseconds > 0 && milliseconds % length == 0 {
+    return "\(milliseconds / length) \(unit)"
   }
   return "\(milliseconds) ms"
 }

@@ -4,8 +4,9 @@ package enum TypedValue {
   package static let durationUnits: [(letter: Character, seconds: Int64)] = [
     ("y", 365 * 86_400), ("w", 7 * 86_400), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1),
   ]
-  /// A hundred years, in seconds. Longer durations are assumed to be typing errors.
-  package static let longestDuration: Int64 = 36_500 * 86_400
+  /// A hundred years. Longer durations are assumed to be typing errors.
+  package static let longestDuration: Duration = .seconds(mostSeconds)
+  private static let mostSeconds: Int64 = 36_500 * 86_400
 
   /// Returns the text without the blanks around it.
   package static func trimmed(_ text: some StringProtocol) -> String {
@@ -40,7 +41,7 @@ package enum TypedValue {
 
   /// Reads `90`, `90s` or `1h30m`. Units go from the largest to the smallest, each at most once.
   /// - Returns: nil if the format is wrong, and more than `longestDuration` if it is too long.
-  package static func seconds(_ text: String) -> Int64? {
+  package static func duration(_ text: String) -> Duration? {
     var total: Int64 = 0
     var digits = ""
     var remaining = durationUnits[...]
@@ -56,13 +57,13 @@ package enum TypedValue {
       digits = ""
     }
     let hasUnit = remaining.count < durationUnits.count
-    if hasUnit { return digits.isEmpty ? total : nil }
-    return digits.isEmpty ? nil : add(0, digits, 1)
+    if hasUnit { return digits.isEmpty ? .seconds(total) : nil }
+    return digits.isEmpty ? nil : .seconds(add(0, digits, 1))
   }
 
   private static func add(_ total: Int64, _ digits: String, _ unit: Int64) -> Int64 {
-    guard let number = Int64(digits), number <= longestDuration, total <= longestDuration else {
-      return longestDuration + 1
+    guard let number = Int64(digits), number <= mostSeconds, total <= mostSeconds else {
+      return mostSeconds + 1
     }
     return total + number * unit
   }

@@ -1,10 +1,13 @@
 // Durations as kubectl prints them (k8s.io/apimachinery, duration.HumanDuration): precise when
 // short, coarse when long, always a few characters wide.
 
+import Basics
+
 /// A duration for people to read.
 package struct Age: Hashable, Sendable, CustomStringConvertible {
-  package var milliseconds: Int64
-  package init(milliseconds: Int64) { self.milliseconds = milliseconds }
+  private let milliseconds: Int64
+
+  package init(_ duration: Duration) { milliseconds = duration.wholeMilliseconds }
 
   /// `5s`, `3m12s`, `2h` or `4d`; a negative duration is `0s`.
   package var description: String {

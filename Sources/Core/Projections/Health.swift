@@ -2,6 +2,7 @@
 // gathered facts. What could not be checked counts as failed, but a node that is away fails only
 // the first assertion that misses it.
 
+import Basics
 package import Membership
 import PlainText
 
@@ -11,9 +12,9 @@ package struct HealthFacts: Sendable {
   package struct ReplicaFacts: Sendable {
     package var name: String
     package var applied: UInt64?
-    /// How many milliseconds its clock is ahead of the asking node's, and the error of that value.
-    package var clockAhead: Int64?
-    package var clockError: Int64 = 0
+    /// How far its clock is ahead of the asking node's, and the error of that value.
+    package var clockAhead: Duration?
+    package var clockError: Duration = .zero
     /// The used share of the space that its log may take: 0 to 1.
     package var logUsage: Double?
     /// The free bytes on its log's disk.
@@ -97,8 +98,8 @@ package struct Health: Hashable, Sendable {
 
   /// The number of entries that a node may lag behind.
   package static let lagLimit: UInt64 = 256
-  /// The milliseconds by which clocks may differ.
-  private static let clockSkewLimit: Int64 = 1000
+  /// How much clocks may differ.
+  private static let clockSkewLimit = Duration.seconds(1)
   /// The free bytes that a log needs, and the share of its space that it may use.
   private static let minimumFreeBytes = 64 << 20
   private static let maximumLogUsage = 0.9
@@ -270,7 +271,7 @@ extension HealthFacts {
     return (false, "pending: \(changes.joined(separator: ", "))")
   }
 
-  fileprivate func clocks(_ limit: Int64) -> (Bool, String) {
+  fileprivate func clocks(_ limit: Duration) -> (Bool, String) {
     let known = replicas.compactMap { replica in
       replica.clockAhead.map { (name: replica.name, ahead: $0, error: replica.clockError) }
     }
@@ -279,8 +280,8 @@ extension HealthFacts {
     else { return holds("one clock") }
     let difference = last.ahead - first.ahead
     return difference - first.error - last.error <= limit
-      ? holds("\(difference) ms at most")
-      : (false, "\(last.name) is \(difference) ms ahead of \(first.name)")
+      ? holds("\(difference.wholeMilliseconds) ms at most")
+      : (false, "\(last.name) is \(difference.wholeMilliseconds) ms ahead of \(first.name)")
   }
 
   fileprivate func space(_ leastFree: Int, _ mostFill: Double) -> (Bool, String) {

@@ -23,8 +23,8 @@ package struct HighAvailability: Hashable, Sendable {
     package var verdict: Assessment
     /// The observing node's name.
     package var by: String
-    /// The age of the observation in milliseconds.
-    package var age: Int64
+    /// The age of the observation.
+    package var age: Duration
     package var hasLeader: Bool
   }
 
@@ -48,7 +48,7 @@ package struct HighAvailability: Hashable, Sendable {
   package var critical: [String]
   /// The voters that do not count now.
   package var uncounted: [String]
-  /// Those among them that are not observed yet.
+  /// The uncounted voters that are not observed yet.
   package var unobserved: [String]
   /// Sorted by name.
   package var domains: [Domain]

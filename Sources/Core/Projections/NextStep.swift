@@ -13,8 +13,8 @@ struct NextStep {
   private let unhealthyReasons: [NodeID: UnhealthyReason]
   private let now: Timestamp
 
-  /// The milliseconds without contact after which a node may be removed or replaced.
-  fileprivate static let removalDelay: Int64 = 30_000
+  /// The time without contact after which a node may be removed or replaced.
+  fileprivate static let removalDelay = Duration.seconds(30)
 
   /// - Parameters:
   ///   - unhealthyReasons: why nodes do not count, where that is known.
@@ -75,7 +75,8 @@ struct NextStep {
 
   private func isOutOfContact(_ row: NodeRow) -> Bool {
     if row.state == .joining { return false }
-    let isOverdue = row.role == .controlPlane && (row.contactAge ?? 0) >= NodeProblem.contactTimeout
+    let isOverdue =
+      row.role == .controlPlane && (row.contactAge ?? .zero) >= NodeProblem.contactTimeout
     return row.agentStatus == .notReady || isOverdue || unhealthyReasons[row.id] == .link
   }
 
@@ -158,6 +159,6 @@ extension NodeRow {
   /// Whether the node has been suspected for so long that it counts as dead, even if the leader
   /// never heard from it.
   package func hasLongBeenSuspected(at now: Timestamp) -> Bool {
-    suspectedSince.map { now.milliseconds - $0.milliseconds >= NextStep.removalDelay } ?? false
+    suspectedSince.map { now - $0 >= NextStep.removalDelay } ?? false
   }
 }

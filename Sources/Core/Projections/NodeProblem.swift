@@ -39,8 +39,8 @@ package struct NodeProblem: Hashable, Sendable {
 
   /// The number of missing entries up to which the leader counts a node as caught up.
   private static let lagLimit: UInt64 = 256
-  /// The milliseconds without contact after which a node counts as unreachable.
-  static let contactTimeout: Int64 = 1000
+  /// The time without contact after which a node counts as unreachable.
+  static let contactTimeout = Duration.seconds(1)
 
   /// Returns the problems of all control-plane nodes, in the order of joining.
   /// - Parameters:
@@ -69,7 +69,7 @@ package struct NodeProblem: Hashable, Sendable {
     _ member: Member, now: Timestamp, _ suspicion: Suspicion?
   ) -> String? {
     func ago(_ since: Timestamp) -> String {
-      "\(Age(milliseconds: now.milliseconds - since.milliseconds)) ago"
+      "\(Age(now - since)) ago"
     }
     var words: [String] = []
     if let since = member.suspectedSince {
@@ -112,13 +112,13 @@ package struct NodeProblem: Hashable, Sendable {
     guard let observation = health.observations[member.id] else {
       return "no contact since the last election"
     }
-    if !observation.ready || (observation.contactAge ?? 0) >= contactTimeout {
-      let age = observation.contactAge.map { " for \(Age(milliseconds: $0).precise)" }
+    if !observation.ready || (observation.contactAge ?? .zero) >= contactTimeout {
+      let age = observation.contactAge.map { " for \(Age($0).precise)" }
       return "no contact\(age ?? "")"
     }
     if reason == .link {
       let age = observation.contactAge.map {
-        ", last heard from \(Age(milliseconds: $0).precise) ago"
+        ", last heard from \(Age($0).precise) ago"
       }
       return words(.link) + (age ?? "")
     }

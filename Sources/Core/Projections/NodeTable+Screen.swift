@@ -74,7 +74,7 @@ extension NodeRow {
   /// A new leader has never had contact with a dead node, but knows since when it is suspected.
   fileprivate var lastSeen: String {
     if isHere { return "now" }
-    if let contactAge { return Age(milliseconds: contactAge).ago }
-    return suspicionAge.map { "over " + Age(milliseconds: max($0, 1000)).ago } ?? "-"
+    if let contactAge { return Age(contactAge).ago }
+    return suspicionAge.map { "over " + Age(max($0, .seconds(1))).ago } ?? "-"
   }
 }

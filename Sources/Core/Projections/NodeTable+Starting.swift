@@ -4,8 +4,8 @@ import Basics
 import Membership
 
 extension NodeTable {
-  /// The milliseconds that a Node has to become Ready after a join or a change of role.
-  private static let startGracePeriod: Int64 = 120_000
+  /// The time that a Node has to become Ready after a join or a change of role.
+  private static let startGracePeriod = Duration.seconds(120)
 
   /// Marks the nodes that are in contact, got their role a moment ago, and are not Ready yet.
   /// - Parameter roleChanges: when nodes were last promoted or demoted.
@@ -19,7 +19,7 @@ extension NodeTable {
       if NodeRow.isLackOfNetwork(reason), !cluster.setup.has(.network) { continue }
       let since = roleChanges[row.id] ?? member.joined
       // A recorded time that is far ahead of this clock must not hide a fault.
-      rows[position].isStarting = abs(now.milliseconds - since.milliseconds) < Self.startGracePeriod
+      rows[position].isStarting = (now - since).magnitude < Self.startGracePeriod
     }
     // An observer that is starting cannot see the other Nodes yet, which says nothing about them.
     guard rows.contains(where: { $0.isHere && $0.isStarting }) else { return }

@@ -42,22 +42,22 @@ package struct NodeRow: Hashable, Sendable {
   package var isLeader: Bool
   /// Whether this is the answering node, or the worker for which another node answers.
   package var isHere: Bool
-  /// The milliseconds since it joined.
-  package var age: Int64
+  /// The time since it joined.
+  package var age: Duration
   package var version: String
   package var endpoints: Endpoints
   package var failureDomain: String
   package var apiserverReady: Bool
   package var suspectedSince: Timestamp?
   package var joinIndex: UInt64
-  /// The milliseconds since its last contact with the answering node; nil if unknown.
-  package var contactAge: Int64?
+  /// The time since its last contact with the answering node; nil if unknown.
+  package var contactAge: Duration?
   /// The last log index that it is known to have; nil if unknown.
   package var index: UInt64?
   /// The number of entries that it lacks; nil if unknown.
   package var lag: UInt64?
-  /// The milliseconds since `suspectedSince`.
-  var suspicionAge: Int64?
+  /// The time since `suspectedSince`.
+  var suspicionAge: Duration?
   package var isArbiter: Bool = false
   /// The release of Kubernetes that muster runs on it.
   package var kubernetes: KubernetesRelease?
@@ -79,7 +79,7 @@ package struct NodeRow: Hashable, Sendable {
 
   /// The time since the last contact: `38ms`, `5m12s`; `-` for the answering node or if unknown.
   package var contact: String {
-    isHere ? "-" : contactAge.map { Age(milliseconds: $0).precise } ?? "-"
+    isHere ? "-" : contactAge.map { Age($0).precise } ?? "-"
   }
 }
 
@@ -87,8 +87,8 @@ package struct NodeRow: Hashable, Sendable {
 package struct NodeTable: Hashable, Sendable {
   package var rows: [NodeRow]
 
-  /// The milliseconds that a new node has for its first contact.
-  private static let joinGracePeriod: Int64 = 30_000
+  /// The time that a new node has for its first contact.
+  private static let joinGracePeriod = Duration.seconds(30)
 
   /// Creates the table; `now` is the reference time for ages.
   package init(_ cluster: Cluster, now: Timestamp, observedHealth health: ObservedHealth? = nil) {
@@ -97,7 +97,7 @@ package struct NodeTable: Hashable, Sendable {
       let observation = health?.observations[member.id]
       let index = observation?.index ?? (isHere ? cluster.lastIndex : nil)
       let status = NodeTable.status(member, isHere: isHere, observedHealth: health)
-      let age = max(0, now.milliseconds - member.joined.milliseconds)
+      let age = max(.zero, now - member.joined)
       let isNew =
         health?.hasLeader == true && observation == nil && member.datastoreRole == nil
         && age < NodeTable.joinGracePeriod
@@ -122,7 +122,7 @@ package struct NodeTable: Hashable, Sendable {
         suspectedSince: member.suspectedSince, joinIndex: member.joinIndex,
         contactAge: observation?.contactAge, index: index,
         lag: index.map { cluster.lastIndex > $0 ? cluster.lastIndex - $0 : 0 },
-        suspicionAge: member.suspectedSince.map { now.milliseconds - $0.milliseconds },
+        suspicionAge: member.suspectedSince.map { now - $0 },
         isArbiter: member.record.isArbiter, kubernetes: member.record.kubernetes)
     }
   }
@@ -179,7 +179,7 @@ package struct NodeTable: Hashable, Sendable {
           row.name,
           row.status.rawValue
             + (showsMaintenance && row.state == .maintenance ? ",Maintenance" : ""),
-          row.roles, Age(milliseconds: row.age).description,
+          row.roles, Age(row.age).description,
           row.version,
         ]
         let rest = [

@@ -9,11 +9,11 @@ package struct ObservedHealth: Hashable, Sendable {
   package struct NodeObservation: Hashable, Sendable {
     /// Whether it was in contact recently.
     package var ready: Bool
-    /// The milliseconds since the last contact; nil if there was none.
-    package var contactAge: Int64?
+    /// The time since the last contact; nil if there was none.
+    package var contactAge: Duration?
     /// The last log index that it is known to have; nil if unknown, as for workers.
     package var index: UInt64?
-    package init(ready: Bool, contactAge: Int64? = nil, index: UInt64? = nil) {
+    package init(ready: Bool, contactAge: Duration? = nil, index: UInt64? = nil) {
       self.ready = ready
       self.contactAge = contactAge
       self.index = index
@@ -36,8 +36,8 @@ package struct ObservedHealth: Hashable, Sendable {
   /// Why control-plane nodes, the observer included, do not count; plain loss of contact is not
   /// listed.
   package var unhealthyReasons: [NodeID: UnhealthyReason]
-  /// The age of these observations in milliseconds.
-  package var age: Int64
+  /// The age of these observations.
+  package var age: Duration
   /// Why no leader is elected; nil if there is one, or if nodes are simply unreachable.
   package var stalledElection: StalledElection?
   /// Nil unless muster runs Kubernetes.
@@ -46,7 +46,8 @@ package struct ObservedHealth: Hashable, Sendable {
   package init(
     observer: NodeID, hasLeader: Bool, healthyVoters: Set<NodeID>,
     observations: [NodeID: NodeObservation] = [:],
-    unobserved: Set<NodeID> = [], unhealthyReasons: [NodeID: UnhealthyReason] = [:], age: Int64 = 0,
+    unobserved: Set<NodeID> = [], unhealthyReasons: [NodeID: UnhealthyReason] = [:],
+    age: Duration = .zero,
     stalledElection: StalledElection? = nil
   ) {
     self.observer = observer

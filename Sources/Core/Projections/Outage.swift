@@ -28,10 +28,10 @@ extension StatusReport {
 
   private func since(_ now: Timestamp) -> String {
     guard case .local(let silence?) = basis else { return "" }
-    let begin = Timestamp(milliseconds: now.milliseconds - silence).rfc3339
+    let begin = (now - silence).rfc3339
     // The date is shown only if it is not today's.
     let day = now.rfc3339.prefix(10)
     let time = begin.hasPrefix(day) ? begin.dropFirst(11) : begin[...]
-    return ", since \(time.prefix(time.count - 4))Z (\(Age(milliseconds: silence)))"
+    return ", since \(time.prefix(time.count - 4))Z (\(Age(silence)))"
   }
 }

@@ -11,7 +11,7 @@ package struct RecoveryFacts: Equatable, Sendable {
   }
 
   /// What the node is, according to `node.json` and its key.
-  package enum Standing: Equatable, Sendable {
+  package enum NodeState: Equatable, Sendable {
     /// No node was ever started here.
     case none
     /// `node.json` or the key is damaged or missing.
@@ -41,7 +41,7 @@ package struct RecoveryFacts: Equatable, Sendable {
   package enum ObjectState: Equatable, Sendable {
     case intact
     case damaged
-    /// Its folder is missing or empty.
+    /// Its directory is missing or empty.
     case missing
     /// This file was moved, deleted or replaced while the datastore runs.
     case misplaced(String)
@@ -88,10 +88,10 @@ package struct RecoveryFacts: Equatable, Sendable {
   /// The command that moves the data directory aside, and where it is then.
   package var moveNode: String
   package var movedPath: String
-  /// The command that moves the datastore's folder aside.
+  /// The command that moves the datastore's directory aside.
   package var moveObjects: String
   package var agent = AgentState.stopped
-  package var standing = Standing.controlPlane
+  package var nodeState = NodeState.controlPlane
   package var log = LogState.intact
   package var objects = ObjectState.intact
   /// The last revision of the node's objects; nil if they were not read.
@@ -104,7 +104,7 @@ package struct RecoveryFacts: Equatable, Sendable {
   package var reachesLeader = false
   /// The alert about a lost node that still runs a control plane.
   package var rival: String?
-  /// The folder with objects of this node that a majority outvoted, quoted for a shell.
+  /// The directory with objects of this node that a majority outvoted, quoted for a shell.
   package var outvotedObjects: String?
   /// The worst problem that `status` reports of the datastore on any node.
   package var problem: DatastoreCondition.Problem?

@@ -77,7 +77,7 @@ extension RecoveryFacts {
         "a change was interrupted, and the agent ends it at its start", type: startCommand,
         afterStart)
     }
-    switch standing {
+    switch nodeState {
     case .none:
       return RecoveryGuide(
         "there is no node in \(path)", lost: sinceBackup, type: muster("restore FILE"),

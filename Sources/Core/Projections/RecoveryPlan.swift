@@ -76,7 +76,7 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   private struct Survivor: Equatable {
     var member: Member
-    var holdings: NodeInventory
+    var inventory: NodeInventory
   }
 
   /// The state after the recovering node's whole log.
@@ -92,40 +92,40 @@ package struct RecoveryPlan: Equatable, Sendable {
   ///   - tail: the state after its whole log. Clients may have got an answer to the last events.
   package init?(on node: NodeID, applied: Cluster, tail: Cluster, responses: [NodeID: Response]) {
     guard let member = tail.controlPlane.first(where: { $0.id == node }),
-      case .holds(let holdings)? = responses[node]
+      case .holds(let inventory)? = responses[node]
     else { return nil }
     cluster = tail
-    own = Survivor(member: member, holdings: holdings)
+    own = Survivor(member: member, inventory: inventory)
     self.responses = responses
     hasMajority = [applied.voters, applied.outgoingVoters].allSatisfy { voters in
-      voters.isEmpty || voters.count { responses[$0]?.holdings?.log != nil } > voters.count / 2
+      voters.isEmpty || voters.count { responses[$0]?.inventory?.log != nil } > voters.count / 2
     }
   }
 
   private var answering: [Survivor] {
     cluster.nodes.compactMap { member in
-      responses[member.id]?.holdings.map { Survivor(member: member, holdings: $0) }
+      responses[member.id]?.inventory.map { Survivor(member: member, inventory: $0) }
     }
   }
 
   /// The control-plane nodes that answered as such, the recovering one included.
   private var survivors: [Survivor] {
-    answering.filter { $0.member.isControlPlane && $0.holdings.log != nil }
+    answering.filter { $0.member.isControlPlane && $0.inventory.log != nil }
   }
 
   private var datastoreQuorum: DatastoreQuorum {
     guard cluster.datastore != nil else { return .held }
-    return DatastoreQuorum(cluster, parts: survivors.map { ($0.member.id, $0.holdings.datastore) })
+    return DatastoreQuorum(cluster, parts: survivors.map { ($0.member.id, $0.inventory.datastore) })
   }
 
   /// The nodes without which the datastore has no majority, although the membership has one.
   private var lostToDatastore: [String]? {
-    own.holdings.hasLeader ? datastoreQuorum.lostNodes : nil
+    own.inventory.hasLeader ? datastoreQuorum.lostNodes : nil
   }
 
   /// The event that the recovering node appends.
   package var event: ClusterRecovered {
-    let highest = answering.reduce(cluster.incarnation) { max($0, $1.holdings.incarnation) }
+    let highest = answering.reduce(cluster.incarnation) { max($0, $1.inventory.incarnation) }
     return cluster.recovery(
       by: own.member.id, with: Set(survivors.map(\.member.id)), incarnation: highest + 1)
   }
@@ -154,7 +154,7 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// Why the recovery would lose what still exists, and what to do; nil if it would not.
   package var avoidableLoss: String? {
-    if own.holdings.datastore?.isBroken == true, own.holdings.objects != nil,
+    if own.inventory.datastore?.isBroken == true, own.inventory.objects != nil,
       case .needs = datastoreQuorum
     {
       return "the datastore or its disk does not work on \(own.member.name), and the other nodes "
@@ -166,7 +166,7 @@ package struct RecoveryPlan: Equatable, Sendable {
     case .newerEventsElsewhere(let other):
       "\(own.member.name) has the newest objects, but \(other) has newer events. To give those up, "
         + "add --accept-loss"
-    case .noObjects where own.holdings.datastore?.isBroken == true:
+    case .noObjects where own.inventory.datastore?.isBroken == true:
       "the datastore does not work on \(own.member.name), so its objects cannot be read. Restart "
         + "its agent first"
     case .noObjects:
@@ -200,15 +200,15 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// What the answers show.
   package var finding: Finding {
-    let isLed = own.holdings.hasLeader
+    let isLed = own.inventory.hasLeader
     if isLed, lostToDatastore == nil { return .works }
-    if !isLed, let led = answering.first(where: \.holdings.hasLeader) {
+    if !isLed, let led = answering.first(where: \.inventory.hasLeader) {
       return .cutOff(led.member.name)
     }
     for member in cluster.nodes {
       if case .refuses(let why)? = responses[member.id] { return .refused("\(member.name) \(why)") }
     }
-    let canElect = hasMajority && !survivors.contains(where: \.holdings.isStalled)
+    let canElect = hasMajority && !survivors.contains(where: \.inventory.isStalled)
     return canElect && !isLed ? .canElect : comparison
   }
 
@@ -216,7 +216,7 @@ package struct RecoveryPlan: Equatable, Sendable {
   private var comparison: Finding {
     let none = NodeInventory.LogEnd(term: 0, index: 0)
     func rank(_ node: Survivor) -> (NodeInventory.LogEnd, NodeInventory.LogEnd) {
-      (node.holdings.objects ?? none, node.holdings.log ?? none)
+      (node.inventory.objects ?? none, node.inventory.log ?? none)
     }
     if let best = survivors.max(by: { rank($0) < rank($1) }), rank(own) < rank(best) {
       let what = rank(own).0 < rank(best).0 ? "objects of Kubernetes" : "events"
@@ -233,7 +233,7 @@ package struct RecoveryPlan: Equatable, Sendable {
     var survey = RecoveryFacts.Survey(finding)
     survey.losses = losses
     survey.datastore = datastoreQuorum
-    survey.hasLeader = own.holdings.hasLeader
+    survey.hasLeader = own.inventory.hasLeader
     survey.silent = event.lost.map(cluster.name).sorted()
     survey.turnedAway = cluster.lostNodes.map(\.name)
     survey.hasAPIServer = survivors.contains { !$0.member.record.isArbiter }
@@ -246,7 +246,7 @@ package struct RecoveryPlan: Equatable, Sendable {
       + "\(arbiter) control-plane"
   }
 
-  private var lacksObjects: Bool { cluster.datastore != nil && own.holdings.objects == nil }
+  private var lacksObjects: Bool { cluster.datastore != nil && own.inventory.objects == nil }
 
   // MARK: Words
 
@@ -266,14 +266,15 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// All control-plane nodes, in the order of joining.
   package var rows: [Row] {
-    let newest = survivors.compactMap(\.holdings.log).max()
+    let newest = survivors.compactMap(\.inventory.log).max()
     return cluster.controlPlane.map { member in
-      let holdings = survivors.first { $0.member.id == member.id }?.holdings
+      let inventory = survivors.first { $0.member.id == member.id }?.inventory
       return Row(
         name: member.name, datastoreRole: member.datastoreRole?.name,
-        outcome: member.id == own.member.id ? "recovers" : holdings == nil ? "lost" : "follows",
-        index: holdings?.log?.index, revision: holdings?.revision,
-        hasNewestLog: holdings != nil && holdings?.log == newest, lostEvents: holdings?.events ?? []
+        outcome: member.id == own.member.id ? "recovers" : inventory == nil ? "lost" : "follows",
+        index: inventory?.log?.index, revision: inventory?.revision,
+        hasNewestLog: inventory != nil && inventory?.log == newest,
+        lostEvents: inventory?.events ?? []
       )
     }
   }
@@ -283,27 +284,27 @@ package struct RecoveryPlan: Equatable, Sendable {
     var losses: [String] = []
     for other in survivors where other.member.id != own.member.id {
       let name = other.member.name
-      let events = other.holdings.events
+      let events = other.inventory.events
       if let first = events.first, events.count == Int(NodeInventory.eventLimit) {
         losses.append("events of \(name) before \(first.index), if they differ too")
       }
       losses += events.map { "event \($0.index) of \(name): \($0.text)" }
-      if let theirs = other.holdings.objects, own.holdings.objects.map({ $0 < theirs }) ?? true {
+      if let theirs = other.inventory.objects, own.inventory.objects.map({ $0 < theirs }) ?? true {
         losses.append("the newer objects of Kubernetes on \(name)")
-      } else if other.holdings.objects == nil, other.holdings.datastore?.isBroken == true {
+      } else if other.inventory.objects == nil, other.inventory.datastore?.isBroken == true {
         losses.append("any objects that only \(name) has, whose datastore does not work")
       }
     }
-    let held = survivors.compactMap(\.holdings.log?.index).max() ?? 0
-    if let witness = answering.max(by: { $0.holdings.knownIndex < $1.holdings.knownIndex }),
-      witness.holdings.knownIndex > held
+    let held = survivors.compactMap(\.inventory.log?.index).max() ?? 0
+    if let witness = answering.max(by: { $0.inventory.knownIndex < $1.inventory.knownIndex }),
+      witness.inventory.knownIndex > held
     {
       losses.append(
         "the events after \(held): \(witness.member.name) knows that there was an event "
-          + "\(witness.holdings.knownIndex)")
+          + "\(witness.inventory.knownIndex)")
     }
     if lacksObjects {
-      let why = own.holdings.datastore?.isBroken == true ? "cannot read its own" : "has none"
+      let why = own.inventory.datastore?.isBroken == true ? "cannot read its own" : "has none"
       losses.append("all objects of Kubernetes: \(own.member.name) \(why)")
     }
     let former = lostToDatastore?.filter { !event.lost.map(cluster.name).contains($0) } ?? []
@@ -329,7 +330,7 @@ package struct RecoveryPlan: Equatable, Sendable {
           index ?? "no answer",
         ] + (hasObjects ? [row.revision.map(String.init) ?? "-"] : [])
       })
-    let objects = own.holdings.revision.map { ", and the objects up to revision \($0)" } ?? ""
+    let objects = own.inventory.revision.map { ", and the objects up to revision \($0)" } ?? ""
     let lost = losses.isEmpty ? ["nothing that any node knows of"] : losses
     return table.render()
       + "\nKept: events 1 to \(cluster.lastIndex) (the last at \(cluster.lastTime.rfc3339))"
@@ -364,5 +365,7 @@ package struct RecoveryPlan: Equatable, Sendable {
 }
 
 extension RecoveryPlan.Response {
-  fileprivate var holdings: NodeInventory? { if case .holds(let held) = self { held } else { nil } }
+  fileprivate var inventory: NodeInventory? {
+    if case .holds(let held) = self { held } else { nil }
+  }
 }

@@ -14,7 +14,7 @@ package struct ReleaseSupport: Sendable {
 
   package init(_ release: KubernetesRelease) {
     minor = release.minor
-    end = Self.ends[minor].map { Timestamp(milliseconds: $0 * 1000) }
+    end = Self.ends[minor].map { Timestamp(seconds: $0) }
   }
 
   package func hasEnded(at now: Timestamp) -> Bool {

@@ -40,7 +40,7 @@ extension StatusReport {
     for alert in alerts { text += screen.marked(alert.text, .warning) + "\n" }
     for trouble in problems { text += "  \(trouble.sentence)\n" }
     if let timeAhead {
-      let age = Age(milliseconds: timeAhead)
+      let age = Age(timeAhead)
       text +=
         "recorded time is \(age) ahead of the clock here: until the clock catches up, all new"
         + " events get the same time\n"
@@ -118,7 +118,7 @@ extension StatusReport {
       "as of \(place), \(lead), which no majority of voters has confirmed just now"
     case .local(.some(let age)):
       "as of \(place), \(lead), seen from \(answeredBy ?? "?") which heard from the leader"
-        + " \(Age(milliseconds: age).precise) ago"
+        + " \(Age(age).precise) ago"
     case .local(nil):
       "as of \(place), \(lead), seen from \(answeredBy ?? "?") which has heard from no leader yet"
     case .replayed: "as of \(place), \(lead), replayed: contact and lag are not recorded"

@@ -15,9 +15,9 @@ package struct StatusReport: Hashable, Sendable {
   package enum Basis: Hashable, Sendable {
     /// The leader confirmed that nothing newer was committed.
     case confirmed
-    /// The answering node's own state, with the milliseconds since it last heard from a leader; nil
+    /// The answering node's own state, with the time since it last heard from a leader; nil
     /// if it never did.
-    case local(sinceLeader: Int64?)
+    case local(sinceLeader: Duration?)
     /// Replayed from the log up to a chosen index, without live observations.
     case replayed
   }
@@ -50,9 +50,9 @@ package struct StatusReport: Hashable, Sendable {
   package private(set) var datastoreCondition: DatastoreCondition?
   /// What the operator most likely needs to do; nil if nothing, or for a replayed state.
   package var next: String?
-  /// The milliseconds that recorded time is ahead of this clock; nil within usual differences.
-  package var timeAhead: Int64?
-  /// Those that are enabled; nil if the cluster has no settings.
+  /// How far recorded time is ahead of this clock; nil within usual differences.
+  package var timeAhead: Duration?
+  /// The enabled add-ons; nil if the cluster has no settings.
   package private(set) var addOns: [AddOn]?
   /// The rollout that has not ended, or that has left work to do, in a sentence.
   package private(set) var rollout: String?
@@ -65,8 +65,8 @@ package struct StatusReport: Hashable, Sendable {
   /// What the loss of a node would cost of its volumes, in a sentence for each.
   package var stakes: [String] = []
 
-  /// From this many milliseconds on, an earlier leader's clock must have been ahead.
-  package static let timeAheadLimit: Int64 = 10_000
+  /// From this difference on, an earlier leader's clock must have been ahead.
+  package static let timeAheadLimit: Duration = .seconds(10)
 
   /// Adds what running nodes detected. The next step becomes the fix for a failure of the
   /// datastore, or else for the first alert. A missing voter is more urgent than a warning or a
@@ -127,7 +127,7 @@ package struct StatusReport: Hashable, Sendable {
       next =
         health.stalledElection?.remedy(in: state)
         ?? NextStep(state, highAvailability, nodes, health.unhealthyReasons, now: now).advice
-      let ahead = state.lastTime.milliseconds - now.milliseconds
+      let ahead = state.lastTime - now
       timeAhead = ahead > StatusReport.timeAheadLimit ? ahead : nil
     }
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout

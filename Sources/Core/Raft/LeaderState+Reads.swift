@@ -20,7 +20,7 @@ struct ReadWindow: Sendable {
   var needsRound = false
   /// One for each of `numbers`.
   private var answers: [Answer] = []
-  /// Those that name a read in the window. No other can matter again.
+  /// The confirmations that name a read in the window. No other can matter again.
   private var confirmations: [Confirmation] = []
 
   mutating func append(_ answer: Answer) {

@@ -71,7 +71,7 @@ extension Machine {
 
   mutating func restartElectionTimer() {
     electionTimerStart = now.monotonic
-    extraTimeout = options.adaptsToLoad ? patience.extra(at: now.monotonic) : 0
+    extraTimeout = options.adaptsToLoad ? timeoutExtension.extra(at: now.monotonic) : 0
     graceEnd = nil
     campaignSchedule = nil
   }

@@ -53,8 +53,8 @@ public struct Machine: Sendable {
   /// The next campaign that does not wait for the election timeout, after a start or the loss of
   /// the leader.
   var campaignSchedule: CampaignSchedule?
-  var patience: Patience
-  /// What `patience` adds to the current timeout.
+  var timeoutExtension: TimeoutExtension
+  /// What `timeoutExtension` adds to the current timeout.
   package internal(set) var extraTimeout: UInt64 = 0
   /// Until when this node waits because it was not running at the end of the current timeout.
   var graceEnd: UInt64?
@@ -106,7 +106,7 @@ public struct Machine: Sendable {
     now = time
     electionTimerStart = time.monotonic
     campaignWait = options.electionTimeout
-    patience = Patience(timeout: options.electionTimeout)
+    timeoutExtension = TimeoutExtension(timeout: options.electionTimeout)
     random = SplitMix64(seed: options.seed)
     handedOutState = HardState(term: term, vote: vote, commit: log.committed)
     drawCampaignWait()

@@ -49,7 +49,7 @@ extension Machine {
     /// index gets no response. And a follower's read has its term, so it needs no heartbeat if that
     /// follower and the leader are a majority.
     package var savesMessages = false
-    /// Timeouts grow while nodes are slow (`Patience`). Not for lease-based reads.
+    /// Timeouts grow while nodes are slow (`TimeoutExtension`). Not for lease-based reads.
     package var adaptsToLoad: Bool = false
     /// Heartbeats are due at multiples of their interval, so that other work can share the wake-up.
     package var alignsHeartbeats: Bool = false

@@ -14,6 +14,7 @@
 //
 // Invariant: No majority ever rests on a promise that one of its members has forgotten.
 
+import Basics
 import Membership
 import Raft
 import Schema
@@ -44,8 +45,8 @@ struct AmnesiaCheck: Sendable {
   }
 
   private(set) var abstentionReason: AbstentionReason?
-  /// When it started to abstain, in monotonic nanoseconds.
-  private(set) var abstainingSince: UInt64 = 0
+  /// When it started to abstain.
+  private(set) var abstainingSince: Instant = .zero
   /// The highest term that this node was in, as its peers remember.
   private(set) var knownTerm: UInt64 = 0
   /// The highest boot number under which a peer knows this node.
@@ -56,11 +57,11 @@ struct AmnesiaCheck: Sendable {
   private(set) var isChanged = false
   /// While abstaining, when to check whether this node has caught up. Afterwards, when to check
   /// whether the log has recorded that.
-  var nextCheck: UInt64 = .max
+  var nextCheck: Instant = .distantFuture
   /// Peers that have sent their record of this node since it started.
   private(set) var reportedPeers: Set<NodeID> = []
 
-  mutating func abstain(_ reason: AbstentionReason, at now: UInt64) {
+  mutating func abstain(_ reason: AbstentionReason, at now: Instant) {
     switch (abstentionReason, reason) {
     case (.contested?, _): return
     case (.lost(let known)?, .lost(let acknowledged)):
@@ -72,7 +73,7 @@ struct AmnesiaCheck: Sendable {
     abstainingSince = now
     isChanged = true
     // No read can tell whether the other process has ended.
-    nextCheck = reason == .contested ? .max : now
+    nextCheck = reason == .contested ? .distantFuture : now
   }
 
   mutating func endAbstention() {

@@ -1,5 +1,6 @@
 // When a replica does its periodic work.
 
+import Basics
 import Raft
 
 extension Machine.Options {
@@ -12,4 +13,18 @@ extension Machine.Options {
     alignsHeartbeats = true
     adaptsToLoad = true
   }
+}
+
+// Raft counts in nanoseconds, and the replicas in instants.
+extension Machine {
+  /// When `tick` is due at the latest.
+  var nextTick: Instant { Instant(nanoseconds: deadline) }
+
+  /// Returns when a peer was last heard from; nil if it was not.
+  func contactTime(of peer: PeerID) -> Instant? { lastContact(of: peer).map(Instant.init) }
+}
+
+extension Progress {
+  /// When the member was last heard from; the clock's origin if it was not.
+  var contactTime: Instant { Instant(nanoseconds: lastContact ?? 0) }
 }

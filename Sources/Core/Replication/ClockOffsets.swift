@@ -10,39 +10,39 @@ import Membership
 import Schema
 
 struct ClockOffsets: Sendable {
-  /// Larger offsets, in milliseconds, mean that a clock is wrong.
-  static let limit: Int64 = 5000
-  /// How long a measured offset is valid, in nanoseconds.
-  private static let freshness: UInt64 = 5_000_000_000
+  /// Larger offsets mean that a clock is wrong.
+  static let limit = Duration.seconds(5)
+  /// How long a measured offset is valid.
+  private static let freshness: Duration = .seconds(5)
 
   private struct Offset {
-    /// Milliseconds by which the peer's clock is ahead of this node's.
-    var ahead: Int64
-    var at: UInt64
+    /// How far the peer's clock is ahead of this node's.
+    var ahead: Duration
+    var at: Instant
   }
 
   private var offsets: [NodeID: Offset] = [:]
-  /// Milliseconds by which this node's clock is ahead of the median; nil without contact to a
+  /// How far this node's clock is ahead of the median; nil without contact to a
   /// majority.
-  private(set) var skew: Int64?
+  private(set) var skew: Duration?
 
   /// This node's clock at the previous input.
   private var last: ClockReading?
 
   /// Whether this node's clock is wrong.
-  var isWrong: Bool { (skew ?? 0).magnitude > UInt64(Self.limit) }
+  var isWrong: Bool { (skew ?? .zero).magnitude > Self.limit }
 
   /// Returns how far a peer's clock is ahead of the median; nil if unknown.
-  func skew(of node: NodeID) -> Int64? {
+  func skew(of node: NodeID) -> Duration? {
     guard let skew, let offset = offsets[node] else { return nil }
     return offset.ahead + skew
   }
 
-  func isWrong(of node: NodeID) -> Bool { (skew(of: node) ?? 0).magnitude > UInt64(Self.limit) }
+  func isWrong(of node: NodeID) -> Bool { (skew(of: node) ?? .zero).magnitude > Self.limit }
 
   /// Returns the time to stamp events with.
   func corrected(_ wall: Timestamp) -> Timestamp {
-    isWrong ? Timestamp(milliseconds: wall.milliseconds &- (skew ?? 0)) : wall
+    isWrong ? wall - (skew ?? .zero) : wall
   }
 
   /// Detects that this node's clock was set, by comparison with the monotonic clock, and corrects
@@ -52,12 +52,10 @@ struct ClockOffsets: Sendable {
     guard let last, clock.wall.milliseconds.magnitude < 1 << 50,
       last.wall.milliseconds.magnitude < 1 << 50
     else { return }
-    let passed = Int64(
-      clamping: (max(clock.monotonic, last.monotonic) - last.monotonic) / 1_000_000)
-    let step = clock.wall.milliseconds - last.wall.milliseconds &- passed
-    guard step.magnitude > 1000 else { return }
-    for peer in offsets.keys { offsets[peer]?.ahead &-= step }
-    skew = skew.map { $0 &+ step }
+    let step = clock.wall - (last.wall + clock.monotonic.elapsed(since: last.monotonic))
+    guard step.magnitude > .seconds(1) else { return }
+    for peer in offsets.keys { offsets[peer]?.ahead -= step }
+    skew = skew.map { $0 + step }
   }
 
   /// Records the time that a peer sent.
@@ -66,25 +64,25 @@ struct ClockOffsets: Sendable {
       clock.wall.milliseconds.magnitude < 1 << 50
     else { return }
     offsets[peer] = Offset(
-      ahead: time.milliseconds - clock.wall.milliseconds, at: clock.monotonic)
+      ahead: time - clock.wall, at: clock.monotonic)
   }
 
   /// Compares the leader's clock with those of a majority of the voters.
-  mutating func computeSkew(voters: [NodeID], own: NodeID, at now: UInt64) {
+  mutating func computeSkew(voters: [NodeID], own: NodeID, at now: Instant) {
     offsets = offsets.filter { $0.value.at + Self.freshness > now }
-    var ahead = voters.compactMap { $0 == own ? 0 : offsets[$0]?.ahead }
+    var ahead = voters.compactMap { $0 == own ? Duration.zero : offsets[$0]?.ahead }
     guard ahead.count > 1, ahead.count > voters.count / 2 else { return skew = nil }
     ahead.sort()
     let low = ahead[(ahead.count - 1) / 2]
     let high = ahead[ahead.count / 2]
     // Of two middle values, the one closer to this node's clock counts.
     let median = low.magnitude < high.magnitude ? low : high
-    skew = -median
+    skew = .zero - median
   }
 
   /// Takes over how far this node's clock is ahead of the median, as the leader reports it.
-  mutating func adopt(skew: Int64?) {
-    guard let skew, skew.magnitude < 1 << 50 else { return self.skew = nil }
+  mutating func adopt(skew: Duration?) {
+    guard let skew, skew.magnitude < .milliseconds(1 << 50) else { return self.skew = nil }
     self.skew = skew
   }
 }

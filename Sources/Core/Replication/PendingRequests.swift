@@ -5,6 +5,7 @@
 // deadline, under the same command id: the log carries out an id only once. Only the leader keeps
 // peers' requests, and tells the peer if it cannot know the outcome.
 
+import Basics
 import Membership
 import Schema
 
@@ -18,52 +19,52 @@ enum Origin: Sendable, Hashable {
 
 struct PendingRequests: Sendable {
   enum State: Sendable, Equatable {
-    /// To be dispatched at that time (monotonic nanoseconds) or later.
-    case idle(since: UInt64)
+    /// To be dispatched at that time or later.
+    case idle(since: Instant)
     case forwarded(to: NodeID, id: UInt64)
     /// Queued, appended or waiting for its commit on this node, which leads.
     case here
   }
-  struct Local: Sendable {
+  struct LocalRequest: Sendable {
     var request: Request
-    var deadline: UInt64
+    var deadline: Instant
     var state: State
   }
-  struct Queued: Sendable {
+  struct QueuedRequest: Sendable {
     var origin: Origin
     var request: Request
     /// Since when a change in flight holds it back; 0 if none does.
-    var heldSince: UInt64 = 0
+    var heldSince: Instant?
   }
 
   /// The maximum length of the queue.
   static let maxQueueLength = 16_384
-  /// The delay before a request with an unknown outcome is retried, in nanoseconds.
-  static let retryDelay: UInt64 = 30_000_000
+  /// The delay before a request with an unknown outcome is retried.
+  static let retryDelay: Duration = .milliseconds(30)
 
-  var local: [Caller: Local] = [:]
+  var local: [Caller: LocalRequest] = [:]
   var idle: [Caller] = []
   var forwarded: [UInt64: Caller] = [:]
   var nextForward: UInt64 = 1
-  var queue: [Queued] = []
+  var queue: [QueuedRequest] = []
   /// By last index: origins to answer with the range once everything up to there is applied here.
   var waiting: [UInt64: [(origin: Origin, first: UInt64)]] = [:]
   /// Origins to answer once the departure under that command id is complete.
   var departures: [CommandID: [Origin]] = [:]
   /// No deadline is earlier than this.
-  private(set) var earliestDeadline = UInt64.max
+  private(set) var earliestDeadline: Instant = .distantFuture
 
   /// When the requests need attention next.
-  var deadline: UInt64? {
+  var deadline: Instant? {
     var due = earliestDeadline
     for caller in idle {
       if case .idle(let since)? = local[caller]?.state { due = min(due, since) }
     }
-    return due == .max ? nil : due
+    return due == .distantFuture ? nil : due
   }
 
-  mutating func add(_ caller: Caller, _ request: Request, deadline: UInt64) {
-    local[caller] = Local(request: request, deadline: deadline, state: .idle(since: 0))
+  mutating func add(_ caller: Caller, _ request: Request, deadline: Instant) {
+    local[caller] = LocalRequest(request: request, deadline: deadline, state: .idle(since: .zero))
     idle.append(caller)
     earliestDeadline = min(earliestDeadline, deadline)
   }
@@ -75,17 +76,17 @@ struct PendingRequests: Sendable {
   }
 
   /// Removes and returns the requests that are past their deadline, ordered by caller.
-  mutating func takeExpired(at now: UInt64) -> [(Caller, Local)] {
+  mutating func takeExpired(at now: Instant) -> [(Caller, LocalRequest)] {
     guard now >= earliestDeadline else { return [] }
     let late = local.filter { $0.value.deadline <= now }.sorted { $0.key < $1.key }
     for (caller, _) in late { local[caller] = nil }
     idle.removeAll { local[$0] == nil }
-    earliestDeadline = local.values.map(\.deadline).min() ?? .max
+    earliestDeadline = local.values.map(\.deadline).min() ?? .distantFuture
     return late.map { ($0.key, $0.value) }
   }
 
   /// Schedules another attempt for a request whose outcome is unknown.
-  mutating func retry(_ caller: Caller, at time: UInt64) {
+  mutating func retry(_ caller: Caller, at time: Instant) {
     guard local[caller] != nil else { return }
     if case .idle? = local[caller]?.state { return }
     local[caller]?.state = .idle(since: time)
@@ -93,7 +94,7 @@ struct PendingRequests: Sendable {
   }
 
   /// Whether the queue has requests that are not held back.
-  var hasWork: Bool { queue.contains { $0.heldSince == 0 } }
+  var hasWork: Bool { queue.contains { $0.heldSince == nil } }
 }
 
 extension Command {
@@ -102,7 +103,7 @@ extension Command {
     switch self {
     case .issueToken, .revokeToken, .join, .leave, .removeNode, .changeRole, .refreshEndpoints,
       .loseReplica, .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy,
-      .issueCertificate, .foundDatastore, .recordBackup, .rotateAuthority, .setUp:
+      .issueCertificate, .foundDatastore, .recordBackup, .rotateCA, .setUp:
       true
     case .assignRoles, .settle, .suspect, .recover: false
     }
@@ -116,7 +117,7 @@ extension Command {
     case .join(let join): join.replaces != nil
     case .issueToken, .revokeToken, .refreshEndpoints, .suspect, .recover, .loseReplica,
       .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy, .issueCertificate,
-      .foundDatastore, .recordBackup, .rotateAuthority, .setUp:
+      .foundDatastore, .recordBackup, .rotateCA, .setUp:
       false
     }
   }

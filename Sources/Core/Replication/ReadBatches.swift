@@ -3,13 +3,14 @@
 // One read index serves all requests that arrived before it. A refusal also waits until the log
 // that it was decided on is applied, so that it cites no event that might still be lost.
 
+import Basics
 import Membership
 import Raft
 import Schema
 
 struct ReadBatches: Sendable {
   enum Purpose: Sendable {
-    case caller(Caller, deadline: UInt64)
+    case caller(Caller, deadline: Instant)
     case refusal(Origin, RequestOutcome, basis: UInt64)
     /// This node checks whether it has caught up after amnesia.
     case catchUpCheck
@@ -19,9 +20,9 @@ struct ReadBatches: Sendable {
   var unconfirmed: [UInt64: [Purpose]] = [:]
   /// Confirmed reads, each answered once `index` is applied.
   var confirmed: [(index: UInt64, purpose: Purpose)] = []
-  private(set) var earliestDeadline = UInt64.max
+  private(set) var earliestDeadline: Instant = .distantFuture
 
-  var deadline: UInt64? { earliestDeadline == .max ? nil : earliestDeadline }
+  var deadline: Instant? { earliestDeadline == .distantFuture ? nil : earliestDeadline }
 
   mutating func add(_ purpose: Purpose, under context: UInt64) {
     unconfirmed[context, default: []].append(purpose)
@@ -48,7 +49,7 @@ struct ReadBatches: Sendable {
   }
 
   /// Removes and returns the callers whose deadline has passed.
-  mutating func takeExpired(at now: UInt64) -> [Caller] {
+  mutating func takeExpired(at now: Instant) -> [Caller] {
     guard now >= earliestDeadline else { return [] }
     var late: [Caller] = []
     func isLate(_ purpose: Purpose) -> Bool {
@@ -61,7 +62,7 @@ struct ReadBatches: Sendable {
       if unconfirmed[context]?.isEmpty == true { unconfirmed[context] = nil }
     }
     confirmed.removeAll { isLate($0.purpose) }
-    var next = UInt64.max
+    var next: Instant = .distantFuture
     for case .caller(_, let deadline) in unconfirmed.values.joined() { next = min(next, deadline) }
     for case (_, .caller(_, let deadline)) in confirmed { next = min(next, deadline) }
     earliestDeadline = next
@@ -70,7 +71,7 @@ struct ReadBatches: Sendable {
 }
 
 extension Replica {
-  mutating func startRead(_ caller: Caller, deadline: UInt64) {
+  mutating func startRead(_ caller: Caller, deadline: Instant) {
     let context = newContext()
     reads.add(.caller(caller, deadline: deadline), under: context)
     stepRaft(.readIndex(context: context))

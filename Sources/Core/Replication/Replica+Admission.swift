@@ -122,7 +122,7 @@ extension Replica {
   }
 
   private mutating func decide(
-    _ queued: PendingRequests.Queued, on state: inout Cluster, into batch: inout Batch
+    _ queued: PendingRequests.QueuedRequest, on state: inout Cluster, into batch: inout Batch
   ) {
     let decision: Decision
     do throws(Refusal) {
@@ -180,7 +180,7 @@ extension Replica {
   /// Answers once everything up to `last` is applied, or once the departure that it started is
   /// complete.
   private mutating func wait(
-    _ queued: PendingRequests.Queued, first: UInt64, last: UInt64, for departure: CommandID?
+    _ queued: PendingRequests.QueuedRequest, first: UInt64, last: UInt64, for departure: CommandID?
   ) {
     if queued.origin == .roleReconciler { return }
     if let departure {
@@ -193,25 +193,26 @@ extension Replica {
   }
 
   /// Holds a request back until it can be decided, for ten seconds at most.
-  private mutating func hold(_ queued: PendingRequests.Queued) {
+  private mutating func hold(_ queued: PendingRequests.QueuedRequest) {
     if hasWaitedTooLong(queued) {
       answer(queued.origin, .unknown(reason: "another change of the roles is not finished"))
     } else {
       var held = queued
-      if held.heldSince == 0 { held.heldSince = max(1, now.monotonic) }
+      if held.heldSince == nil { held.heldSince = now.monotonic }
       requests.queue.append(held)
     }
   }
 
-  private func hasWaitedTooLong(_ queued: PendingRequests.Queued) -> Bool {
-    queued.heldSince != 0 && now.monotonic > queued.heldSince + 10_000_000_000
+  private func hasWaitedTooLong(_ queued: PendingRequests.QueuedRequest) -> Bool {
+    queued.heldSince.map { now.monotonic > $0 + .seconds(10) } ?? false
   }
 
   private mutating func propose(_ batch: Batch) {
     if !batch.entries.isEmpty {
       do throws(Rejection) {
         let range = try raft.propose(
-          batch.entries, at: Time(monotonic: now.monotonic, stamp: now.wall.milliseconds))
+          batch.entries,
+          at: Time(monotonic: now.monotonic.nanoseconds, stamp: now.wall.milliseconds))
         precondition(
           range.lowerBound == batch.next - UInt64(batch.entries.count),
           "proposed at \(range.lowerBound), decided for \(batch.next)")

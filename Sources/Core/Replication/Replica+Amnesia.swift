@@ -1,5 +1,6 @@
 // Detects amnesia, and ends it once this node has caught up.
 
+import Basics
 import Membership
 import Raft
 import Schema
@@ -88,14 +89,14 @@ extension Replica {
   /// the request to record the recovery until it is in the log.
   mutating func checkAmnesia() {
     guard now.monotonic >= amnesiaCheck.nextCheck else { return }
-    amnesiaCheck.nextCheck = now.monotonic + options.raft.electionTimeout
+    amnesiaCheck.nextCheck = now.monotonic + options.electionTimeout
     switch amnesiaCheck.abstentionReason {
     case .lost: if raft.leader != nil { startCatchUpCheck() }
     case nil where cluster.node(options.node)?.replicaLostSince != nil:
       // Also if a request waits: its frame may have been dropped.
       submitOwnRequest(
         .refetchReplica(ReplicaRefetched(node: options.node, index: cluster.lastIndex)), 2)
-    case nil, .contested: amnesiaCheck.nextCheck = .max
+    case nil, .contested: amnesiaCheck.nextCheck = .distantFuture
     }
   }
 
@@ -104,7 +105,7 @@ extension Replica {
   mutating func endAmnesiaIfCaughtUp(at index: UInt64) {
     guard case .lost(let acknowledged) = amnesiaCheck.abstentionReason else { return }
     // Votes count for two election timeouts at most; after that, a forgotten vote has no effect.
-    guard now.monotonic >= amnesiaCheck.abstainingSince + 2 * options.raft.electionTimeout,
+    guard now.monotonic >= amnesiaCheck.abstainingSince + options.electionTimeout * 2,
       raft.term >= amnesiaCheck.knownTerm, raft.lastIndex >= acknowledged
     else { return }
     endAmnesia(at: index)
@@ -131,12 +132,12 @@ extension Replica {
     if requests.local[caller] != nil { requests.drop(caller) }
     requests.add(
       caller, Request(id: id, command: command, actor: options.name, origin: options.node),
-      deadline: .max / 2)
+      deadline: Instant(nanoseconds: .max / 2))
   }
 
   /// Hands out the peer records to be stored, if they changed enough.
   mutating func storePeerRecords() {
-    let isDue = now.monotonic >= peerRecordsStoredAt + 10_000_000_000
+    let isDue = now.monotonic >= peerRecordsStoredAt + .seconds(10)
     guard peerRecords.isChanged || amnesiaCheck.isChanged || isDue else { return }
     for record in peerRecords.all where cluster.isFormed && cluster.node(record.node) == nil {
       if cluster.departed(record.node) != nil { peerRecords.forget(record.node) }

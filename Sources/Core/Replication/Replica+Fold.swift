@@ -1,5 +1,6 @@
 // Applies committed entries: updates the state, publishes events and answers callers.
 
+import Basics
 package import Membership
 package import Raft
 import Schema
@@ -28,7 +29,7 @@ extension Replica {
       answerWaiting(for: event)
       noteArrival(event.envelope.event)
       if case .replicaLost(let lost) = event.envelope.event, lost.node == options.node {
-        let soon = now.monotonic + options.raft.electionTimeout
+        let soon = now.monotonic + options.electionTimeout
         amnesiaCheck.nextCheck = min(amnesiaCheck.nextCheck, soon)
       }
       roleReconciler.noteApplied(event.envelope.event)

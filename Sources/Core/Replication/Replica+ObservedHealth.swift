@@ -1,6 +1,7 @@
 // What this node observes of the others, for `status`. It is never recorded, and no decision uses
 // it.
 
+import Basics
 package import Membership
 package import Projections
 import Raft
@@ -12,8 +13,8 @@ extension Replica {
   package var observedHealth: ObservedHealth {
     let observations =
       isLeader ? leaderObservations : (lastLeaderReport?.observations ?? ownObservations)
-    let reportAge = lastLeaderReport.map { now.monotonic - min(now.monotonic, $0.at) } ?? 0
-    let age = isLeader ? 0 : Int64(clamping: reportAge / 1_000_000)
+    let reportAge = lastLeaderReport.map { now.monotonic.elapsed(since: $0.at) } ?? .zero
+    let age: Duration = isLeader ? .zero : .milliseconds(reportAge.wholeMilliseconds)
     var byNode: [NodeID: ObservedHealth.NodeObservation] = [:]
     var healthy: Set<NodeID> = []
     var unhealthyReasons: [NodeID: UnhealthyReason] = [:]
@@ -21,11 +22,11 @@ extension Replica {
       if observed.isHealthy { healthy.insert(observed.node) }
       unhealthyReasons[observed.node] = observed.unhealthyReason
       guard observed.node != options.node, let node = cluster.node(observed.node) else { continue }
-      let silence = Int64(clamping: observed.silence) + age
+      let silence = Duration.milliseconds(observed.silence) + age
       let timeout =
-        node.isControlPlane ? options.raft.electionTimeout : options.livenessWindow
+        node.isControlPlane ? options.electionTimeout : options.livenessWindow
       byNode[observed.node] = ObservedHealth.NodeObservation(
-        ready: silence < Int64(clamping: timeout / 1_000_000) + 1000, contactAge: silence,
+        ready: silence < timeout + .seconds(1), contactAge: silence,
         index: observed.lag.map { cluster.lastIndex - min(cluster.lastIndex, $0) })
     }
     return ObservedHealth(
@@ -40,9 +41,9 @@ extension Replica {
   private func unobserved(besides observed: [NodeID: ObservedHealth.NodeObservation]) -> Set<NodeID>
   {
     guard raft.leader != nil else { return [] }
-    let leaderAge = now.monotonic - min(now.monotonic, leaderSince)
+    let leaderAge = now.monotonic.elapsed(since: leaderSince)
     let isEarly =
-      leaderAge < options.raft.electionTimeout + 1_000_000_000
+      leaderAge < options.electionTimeout + .seconds(1)
       || !isLeader && lastLeaderReport == nil
     let others = cluster.controlPlane.map(\.id).filter { id in
       let isNew = promotions[id].map { now.monotonic < $0 + options.livenessWindow } ?? false
@@ -54,7 +55,7 @@ extension Replica {
   /// An estimate of what the leader observes, to predict its answer. No decision uses it.
   package var estimatedObservation: Observation {
     let health = observedHealth
-    let limit = Int64(clamping: options.livenessWindow / 1_000_000)
+    let limit = options.livenessWindow
     let alive = health.observations.filter { $0.value.contactAge.map { $0 < limit } ?? false }
     let ready = health.observations.filter(\.value.ready)
     return Observation(
@@ -100,19 +101,19 @@ extension Replica {
         let durable = raft.progress(of: options.node.rawValue)?.match ?? 0
         return PeerObservation(
           node: node.id, silence: 0, lag: raft.commitIndex - min(raft.commitIndex, durable),
-          isHealthy: ownUnhealthyReason == nil, skew: clockOffsets.skew,
+          isHealthy: ownUnhealthyReason == nil, skew: clockOffsets.skew?.wholeMilliseconds,
           unhealthyReason: ownUnhealthyReason)
       }
       let contact =
         node.isControlPlane
-        ? raft.lastContact(of: node.id.rawValue) : roleReconciler.workerContacts[node.id]
+        ? raft.contactTime(of: node.id.rawValue) : roleReconciler.workerContacts[node.id]
       guard let last = contact else { return nil }
       let match = raft.progress(of: node.id.rawValue)?.match
       return PeerObservation(
-        node: node.id, silence: (now.monotonic - min(now.monotonic, last)) / 1_000_000,
+        node: node.id, silence: UInt64(now.monotonic.elapsed(since: last).wholeMilliseconds),
         lag: match.map { raft.commitIndex - min(raft.commitIndex, $0) },
         isHealthy: observation.caughtUp.contains(node.id) && countsInDatastore(node.id),
-        skew: clockOffsets.skew(of: node.id),
+        skew: clockOffsets.skew(of: node.id)?.wholeMilliseconds,
         unhealthyReason: unhealthyReason(of: node.id))
     }
   }
@@ -141,15 +142,15 @@ extension Replica {
           datastores.peers[node] = .init(reportedAs: observed.unhealthyReason)
           continue
         }
-        let at = now.monotonic - min(now.monotonic, observed.silence &* 1_000_000)
+        let at = now.monotonic - .milliseconds(observed.silence)
         roleReconciler.workerContacts[observed.node] = max(
-          roleReconciler.workerContacts[observed.node] ?? 0, at)
+          roleReconciler.workerContacts[observed.node] ?? .zero, at)
       }
     } else if node == leader {
       lastLeaderReport = (observations, now.monotonic, cluster.lastIndex)
       for observed in observations {
         if observed.node == options.node {
-          clockOffsets.adopt(skew: observed.skew)
+          clockOffsets.adopt(skew: observed.skew.map { .milliseconds($0) })
         } else if let lag = observed.lag {
           // The leader's commit index is at least the one here.
           peerRecords.update(

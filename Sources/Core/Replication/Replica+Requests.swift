@@ -1,5 +1,6 @@
 // Requests before they are decided, and their answers.
 
+import Basics
 import Membership
 import Raft
 import Schema

@@ -1,5 +1,6 @@
 // Unanimous elections, for when too many nodes abstain for an election by majority.
 
+import Basics
 import Membership
 package import Projections
 import Raft
@@ -8,9 +9,9 @@ import Schema
 /// What a node without a leader knows of the nodes that could elect one.
 struct UnanimousElection: Sendable {
   /// When contact to a leader was lost; nil while there is contact.
-  fileprivate(set) var leaderlessSince: UInt64?
+  fileprivate(set) var leaderlessSince: Instant?
   /// When to ask for a unanimous election next.
-  fileprivate(set) var nextAttempt: UInt64 = .max
+  fileprivate(set) var nextAttempt: Instant = .distantFuture
   /// Peers whose last message said that they abstain.
   fileprivate(set) var abstaining: Set<NodeID> = []
   /// Peers that sent a message since the last attempt.
@@ -18,15 +19,15 @@ struct UnanimousElection: Sendable {
   /// Peers that sent no message between the last two attempts.
   fileprivate(set) var unresponsivePeers: Set<NodeID> = []
   /// When an operator accepts the loss of what only the missing nodes have.
-  fileprivate var lossAccepted: Range<UInt64> = 0..<0
+  fileprivate var lossAccepted: Range<Instant> = .zero ..< .zero
   fileprivate var drawnDelays: UInt64 = 0
 
   /// The peers whose records of this node a sole voter still awaits, and until when.
   fileprivate(set) var awaitedPeers: Set<NodeID> = []
-  fileprivate(set) var waitDeadline: UInt64 = .max
+  fileprivate(set) var waitDeadline: Instant = .distantFuture
 
   /// When the replica must run next.
-  var deadline: UInt64 { min(nextAttempt, waitDeadline) }
+  var deadline: Instant { min(nextAttempt, waitDeadline) }
 }
 
 extension Replica {
@@ -40,15 +41,15 @@ extension Replica {
       .subtracting([options.node])
     // A cluster that never had a leader has no other members.
     guard isOnlyVoter, raft.lastIndex > 1, amnesiaCheck.abstentionReason == nil else { return }
-    let timeout = options.raft.electionTimeout
+    let timeout = options.electionTimeout
     unanimousElection.awaitedPeers = others
-    unanimousElection.waitDeadline = now.monotonic + (others.isEmpty ? timeout / 2 : 3 * timeout)
+    unanimousElection.waitDeadline = now.monotonic + (others.isEmpty ? timeout / 2 : timeout * 3)
     stepRaft(.abstain(true))
   }
 
   /// Ends the wait if all awaited records have arrived, or if time is up.
   mutating func stopAwaitingPeerRecords(heard peer: NodeID? = nil) {
-    guard unanimousElection.waitDeadline < .max else { return }
+    guard unanimousElection.waitDeadline < .distantFuture else { return }
     if let peer { unanimousElection.awaitedPeers.remove(peer) }
     guard
       peer != nil && unanimousElection.awaitedPeers.isEmpty
@@ -56,7 +57,7 @@ extension Replica {
         || amnesiaCheck.abstentionReason != nil
     else { return }
     unanimousElection.awaitedPeers = []
-    unanimousElection.waitDeadline = .max
+    unanimousElection.waitDeadline = .distantFuture
     guard amnesiaCheck.abstentionReason == nil else { return }
     stepRaft(.abstain(false))
     if raft.leader == nil { stepRaft(.campaign) }
@@ -87,7 +88,7 @@ extension Replica {
         // The candidate lacks entries that are here, so this node will soon ask itself.
         unanimousElection.nextAttempt = min(
           unanimousElection.nextAttempt,
-          now.monotonic + randomDelay(below: options.raft.electionTimeout / 4))
+          now.monotonic + randomDelay(below: options.electionTimeout / 4))
       }
       guard !amnesiaCheck.isCovered(byLogEndingAt: vote.lastIndex, term: vote.lastTerm) else {
         return message
@@ -105,23 +106,23 @@ extension Replica {
   /// Asks for a unanimous election at intervals, while there is no leader and a node abstains.
   mutating func requestUnanimousElection() {
     stopAwaitingPeerRecords()
-    let timeout = options.raft.electionTimeout
+    let timeout = options.electionTimeout
     guard !raft.hasLeaderContact else {
       unanimousElection.leaderlessSince = nil
-      unanimousElection.nextAttempt = .max
+      unanimousElection.nextAttempt = .distantFuture
       // A leader that has committed nothing may yet fall to a rival with an older log.
-      if cluster.term == raft.term { unanimousElection.lossAccepted = 0..<0 }
+      if cluster.term == raft.term { unanimousElection.lossAccepted = .zero ..< .zero }
       return
     }
     if unanimousElection.leaderlessSince == nil {
       unanimousElection.leaderlessSince = now.monotonic
-      unanimousElection.nextAttempt = now.monotonic + 2 * timeout + randomDelay(below: timeout / 2)
+      unanimousElection.nextAttempt = now.monotonic + timeout * 2 + randomDelay(below: timeout / 2)
     }
     guard now.monotonic >= unanimousElection.nextAttempt else { return }
     unanimousElection.nextAttempt = now.monotonic + timeout + randomDelay(below: timeout)
     guard amnesiaCheck.abstentionReason != nil || !unanimousElection.abstaining.isEmpty,
       amnesiaCheck.abstentionReason != .contested,
-      unanimousElection.waitDeadline == .max
+      unanimousElection.waitDeadline == .distantFuture
     else { return }
     unanimousElection.unresponsivePeers = Set(raft.possibleMembers.map { NodeID($0) })
       .subtracting(unanimousElection.responsivePeers).subtracting([options.node])
@@ -151,10 +152,10 @@ extension Replica {
     }
   }
 
-  private mutating func randomDelay(below bound: UInt64) -> UInt64 {
+  private mutating func randomDelay(below bound: Duration) -> Duration {
     unanimousElection.drawnDelays += 1
     var generator = SplitMix64(seed: options.raft.seed &+ unanimousElection.drawnDelays)
-    return generator.next() % max(1, bound)
+    return .nanoseconds(generator.next() % max(1, bound.nanoseconds))
   }
 
   /// Goes on without what only the missing nodes have, as an operator decided, and tells all peers.
@@ -167,8 +168,8 @@ extension Replica {
   private mutating func startAcceptingLoss() {
     amnesiaCheck.acceptLoss()
     // One more attempt includes all nodes, since some may just be slow.
-    let timeout = options.raft.electionTimeout
-    unanimousElection.lossAccepted = now.monotonic + timeout..<now.monotonic + 30 * timeout
+    let timeout = options.electionTimeout
+    unanimousElection.lossAccepted = now.monotonic + timeout..<now.monotonic + timeout * 30
     unanimousElection.nextAttempt = now.monotonic + randomDelay(below: timeout / 2)
   }
 
@@ -182,7 +183,7 @@ extension Replica {
     .filter { configuration.isVoter($0.rawValue) }.sorted()
     guard let since = unanimousElection.leaderlessSince, !raft.hasLeaderContact,
       !abstaining.isEmpty,
-      now.monotonic >= since + 4 * options.raft.electionTimeout,
+      now.monotonic >= since + options.electionTimeout * 4,
       Quorum.vote(
         configuration, votes: { !unanimousElection.unresponsivePeers.contains(NodeID($0)) }) == .won
     else { return nil }

@@ -21,11 +21,10 @@ package struct Replica: Sendable {
     package var name: String
     package var raft: Machine.Options
     /// How long a control-plane node is out of contact before it is suspected, and in contact
-    /// before it recovers, in nanoseconds.
-    package var damping: UInt64 = UInt64(Policy.defaultDelay) * 1_000_000
-    /// How long a node counts as alive after its last contact, for requests to remove it. In
-    /// nanoseconds.
-    package var livenessWindow: UInt64 = 30_000_000_000
+    /// before it recovers.
+    package var damping: Duration = Policy.defaultDelay
+    /// How long a node counts as alive after its last contact, for requests to remove it.
+    package var livenessWindow: Duration = .seconds(30)
     /// The maximum number of requests decided in one batch.
     package var maxBatchSize = 512
     /// What identifies this start of the node to its peers.
@@ -33,6 +32,9 @@ package struct Replica: Sendable {
     /// The last index that the node had acknowledged, if its log is known to lack entries up to
     /// there; nil if the disk shows no loss.
     package var acknowledgedBeforeLoss: UInt64?
+
+    var electionTimeout: Duration { .nanoseconds(raft.electionTimeout) }
+    var heartbeatInterval: Duration { .nanoseconds(raft.heartbeatInterval) }
 
     package init(node: NodeID, name: String, raft: Machine.Options) {
       self.node = node
@@ -50,7 +52,7 @@ package struct Replica: Sendable {
   var tail: Cluster?
   let log: any StableLog
 
-  package internal(set) var now = ClockReading(monotonic: 0, wall: Timestamp(milliseconds: 0))
+  package internal(set) var now = ClockReading(monotonic: .zero, wall: Timestamp(milliseconds: 0))
   var effects = ReplicaEffects()
   var requests = PendingRequests()
   var reads = ReadBatches()
@@ -62,24 +64,24 @@ package struct Replica: Sendable {
   /// The number of peers' messages that were rejected, by reason.
   package private(set) var rejectedMessages: [String: UInt64] = [:]
   /// The leader's last report on the other nodes, when it arrived, and the index applied here then.
-  var lastLeaderReport: (observations: [PeerObservation], at: UInt64, index: UInt64)?
+  var lastLeaderReport: (observations: [PeerObservation], at: Instant, index: UInt64)?
   /// No applied event after this index changed the voters or learners.
   var rolesIndex: UInt64
   var datastores = DatastoreFitness()
   /// When workers were promoted. They restart for it, so contact begins a moment later.
-  var promotions: [NodeID: UInt64] = [:]
+  var promotions: [NodeID: Instant] = [:]
   /// When the current leader became known here, or when contact to the last one was lost.
-  var leaderSince: UInt64 = 0
+  var leaderSince: Instant = .zero
   var amnesiaCheck = AmnesiaCheck()
   var peerRecords: PeerRecords
   /// When the peer records were last handed to the host.
-  var peerRecordsStoredAt: UInt64
+  var peerRecordsStoredAt: Instant
   var unanimousElection = UnanimousElection()
   var clockOffsets = ClockOffsets()
   /// This node's uncorrected wall clock at the last input; `now` is corrected.
   var ownWall = Timestamp(milliseconds: 0)
   /// When the append jobs that are not durable yet were handed out, oldest first.
-  var pendingWriteTimes: ArraySlice<UInt64> = []
+  var pendingWriteTimes: ArraySlice<Instant> = []
 
   /// Creates a replica over a log whose events up to `cluster.lastIndex` are folded into `cluster`.
   /// - Parameters:
@@ -111,7 +113,7 @@ package struct Replica: Sendable {
           fingerprint: 0, actor: name,
           event: .leaderElected(LeaderElected(node: node))
         ).encoded()
-      }, at: Time(monotonic: clock.monotonic, stamp: clock.wall.milliseconds))
+      }, at: Time(monotonic: clock.monotonic.nanoseconds, stamp: clock.wall.milliseconds))
     // A node's own record is stored only while it abstains after a loss.
     if let own = records.first(where: { $0.node == node }) {
       amnesiaCheck.restore(own)
@@ -132,20 +134,21 @@ package struct Replica: Sendable {
   /// Whether this node may have forgotten promises, so that its votes and acknowledgements do not
   /// count.
   package var abstains: Bool { raft.abstains }
-  /// The milliseconds by which this node's clock is ahead of the median of the voters' clocks; nil
+  /// How far this node's clock is ahead of the median of the voters' clocks; nil
   /// if a majority has not told its time lately.
-  package var clockOffset: Int64? { clockOffsets.skew }
+  package var clockOffset: Duration? { clockOffsets.skew }
   /// Whether this node leads.
   package var isLeader: Bool { raft.role == .leader }
   /// The leader, as far as this node knows.
   package var leader: NodeID? { raft.leader.map { NodeID($0) } }
-  /// When `tick` is due at the latest, in monotonic nanoseconds.
-  package var deadline: UInt64 {
+  /// When `tick` is due at the latest.
+  package var deadline: Instant {
     var due = min(
-      raft.deadline, requests.deadline ?? .max, reads.deadline ?? .max, unanimousElection.deadline)
+      raft.nextTick, requests.deadline ?? .distantFuture, reads.deadline ?? .distantFuture,
+      unanimousElection.deadline)
     if isLeader, let checkDue = roleReconciler.deadline { due = min(due, checkDue) }
     // A follower's report usually leaves with its answer to a heartbeat.
-    let reportDue = nextReport + (isLeader ? 0 : 2 * options.raft.heartbeatInterval)
+    let reportDue = nextReport + (isLeader ? .zero : options.heartbeatInterval * 2)
     if raft.leader != nil { due = min(due, amnesiaCheck.nextCheck, reportDue) }
     return due
   }
@@ -246,7 +249,7 @@ package struct Replica: Sendable {
   /// messages. Rejected messages of peers are counted.
   mutating func stepRaft(_ input: Input) {
     do throws(Rejection) {
-      try raft.step(input, at: Time(monotonic: now.monotonic, stamp: stamp))
+      try raft.step(input, at: Time(monotonic: now.monotonic.nanoseconds, stamp: stamp))
     } catch {
       guard case .receive = input else { return }
       rejectedMessages[error.reason, default: 0] += 1

@@ -7,12 +7,12 @@ package import Schema
 
 /// The time that accompanies every input.
 package struct ClockReading: Sendable, Equatable {
-  /// Nanoseconds of a clock that never goes back.
-  package var monotonic: UInt64
+  /// The reading of a clock that never goes back.
+  package var monotonic: Instant
   /// The wall clock, which can jump in either direction.
   package var wall: Timestamp
 
-  package init(monotonic: UInt64, wall: Timestamp) {
+  package init(monotonic: Instant, wall: Timestamp) {
     self.monotonic = monotonic
     self.wall = wall
   }
@@ -28,12 +28,12 @@ package enum ReplicaInput: Sendable {
   /// A frame arrived from a peer whose key was verified.
   case frame(from: NodeID, Frame)
   /// A local caller's request. It is answered exactly once, with `RequestOutcome.unknown` if there
-  /// is no outcome by `deadline` (monotonic nanoseconds).
-  case request(Caller, Request, deadline: UInt64)
+  /// is no outcome by `deadline`.
+  case request(Caller, Request, deadline: Instant)
   /// The caller withdraws a command. It is neither forwarded nor decided from now on.
   case withdraw(CommandID)
   /// Confirms that the state applied here is current. The answer is in `ReplicaEffects.reads`.
-  case read(Caller, deadline: UInt64)
+  case read(Caller, deadline: Instant)
   /// An append job is durable. Jobs complete in the order in which they were handed out.
   case appended(AppendAck)
   /// The disk is full, or has space again.
@@ -96,8 +96,8 @@ package struct ReplicaEffects: Sendable {
   package var knownBoot: UInt64 = 0
   /// Whether the leader, the term or this node's role changed.
   package var leadershipChanged = false
-  /// When `tick` is due at the latest (monotonic nanoseconds).
-  package var deadline = UInt64.max
+  /// When `tick` is due at the latest.
+  package var deadline: Instant = .distantFuture
   /// Why this replica must stop: it reached an impossible state. Nil if all is well.
   package var halt: String?
 }

@@ -10,6 +10,7 @@
 // leaders; recovery is not limited. A suspected node that becomes leader recovers at once: a
 // majority was in contact with it.
 
+import Basics
 package import Membership
 import Raft
 import Schema
@@ -17,26 +18,26 @@ import Schema
 struct RoleReconciler: Sendable {
   var observedLeadership = ObservedLeadership()
   var isCheckDue = false
-  /// When workers were last in contact with any control-plane node, in monotonic nanoseconds.
-  var workerContacts: [NodeID: UInt64] = [:]
+  /// When workers were last in contact with any control-plane node.
+  var workerContacts: [NodeID: Instant] = [:]
   /// Workers in contact with this node that the leader does not know of.
   var unreportedWorkers: Set<NodeID> = []
-  var lastReport: UInt64 = 0
+  var lastReport: Instant = .zero
   /// Peers that connected to this leader, and have not been reported as caught up since.
   var arrivals: Set<NodeID> = []
-  private var leadingSince: UInt64 = 0
+  private var leadingSince: Instant = .zero
   /// The last index of the log when this node became leader.
   private var lastIndexAtElection: UInt64 = 0
   /// Since when this leader expects contact from a node.
-  private var expectedSince: [NodeID: UInt64] = [:]
+  private var expectedSince: [NodeID: Instant] = [:]
   /// Since when a suspected node has been in contact without interruption.
-  private var contactSince: [NodeID: UInt64] = [:]
+  private var contactSince: [NodeID: Instant] = [:]
   /// When each node was suspected within the last hour.
-  private var suspicions: [NodeID: [UInt64]] = [:]
+  private var suspicions: [NodeID: [Instant]] = [:]
   /// When this leader first offered to hand over before leaving a joint configuration.
-  var handoverOffered: UInt64?
+  var handoverOffered: Instant?
   /// When `retryHandOver` last tried to hand over.
-  var lastHandover: UInt64?
+  var lastHandover: Instant?
   /// Peers that reported that their disk is full or too slow.
   var unfitDisks: Set<NodeID> = []
   /// What the last report said about datastores, and who led then.
@@ -44,14 +45,14 @@ struct RoleReconciler: Sendable {
 
   /// How many entries a node may lag behind and still count as caught up.
   static let caughtUpLag: UInt64 = 256
-  /// The time between two checks, in nanoseconds.
-  static let interval: UInt64 = 250_000_000
-  private(set) var nextCheck: UInt64 = 0
+  /// The time between two checks.
+  static let interval: Duration = .milliseconds(250)
+  private(set) var nextCheck: Instant = .zero
 
   /// When the next check is due.
-  var deadline: UInt64? { nextCheck == 0 ? nil : nextCheck }
+  var deadline: Instant? { nextCheck == .zero ? nil : nextCheck }
 
-  mutating func begin(at now: UInt64, after index: UInt64, nodes: [NodeID]) {
+  mutating func begin(at now: Instant, after index: UInt64, nodes: [NodeID]) {
     leadingSince = now
     lastIndexAtElection = index
     expectedSince = [:]
@@ -60,7 +61,7 @@ struct RoleReconciler: Sendable {
     handoverOffered = nil
     lastHandover = nil
     nextCheck = now
-    lastReport = 0
+    lastReport = .zero
     arrivals = []
     // Contacts from an earlier term as leader are outdated, so all nodes get the full time again.
     for peer in nodes { workerContacts[peer] = now }
@@ -79,16 +80,16 @@ struct RoleReconciler: Sendable {
     isCheckDue = true
   }
 
-  mutating func didCheck(at now: UInt64) {
+  mutating func didCheck(at now: Instant) {
     isCheckDue = false
     nextCheck = now.nextMultiple(of: Self.interval)
   }
 
   /// Returns when a node was last in contact, or since when this leader expects contact.
-  func lastContact(of node: NodeID, in replica: Replica) -> UInt64 {
+  func lastContact(of node: NodeID, in replica: Replica) -> Instant {
     if node == replica.options.node { return replica.now.monotonic }
     return max(
-      replica.raft.lastContact(of: node.rawValue) ?? 0, expectedSince[node] ?? leadingSince)
+      replica.raft.contactTime(of: node.rawValue) ?? .zero, expectedSince[node] ?? leadingSince)
   }
 
   /// Returns what this leader observes of the other nodes.
@@ -100,12 +101,12 @@ struct RoleReconciler: Sendable {
     var caughtUp: Set<NodeID> = [own]
     var alive: Set<NodeID> = [own]
     for id in replica.cluster.controlPlane.map(\.id) where id != own {
-      guard let contact = replica.raft.lastContact(of: id.rawValue) else { continue }
-      let silence = now - min(now, contact)
+      guard let contact = replica.raft.contactTime(of: id.rawValue) else { continue }
+      let silence = now.elapsed(since: contact)
       let progress = replica.raft.progress(of: id.rawValue)
       // A node that abstains does not count as reachable, because no majority may depend on it.
       let counts = progress?.abstains != true
-      if silence < replica.options.raft.electionTimeout, counts { reachable.insert(id) }
+      if silence < replica.options.electionTimeout, counts { reachable.insert(id) }
       if silence < replica.options.livenessWindow { alive.insert(id) }
       if reachable.contains(id), let progress, progress.state == .replicate,
         !unfitDisks.contains(id),
@@ -116,7 +117,7 @@ struct RoleReconciler: Sendable {
     }
     if workers {
       for (id, contact) in workerContacts
-      where now - min(now, contact) < replica.options.livenessWindow {
+      where now.elapsed(since: contact) < replica.options.livenessWindow {
         alive.insert(id)
       }
     }
@@ -130,8 +131,8 @@ struct RoleReconciler: Sendable {
     if replica.cluster.node(own)?.isSuspected == true { return .recover(own) }
     let now = replica.now.monotonic
     let policy = replica.cluster.policy
-    func time(_ milliseconds: UInt32?) -> UInt64 {
-      milliseconds.map { UInt64($0) * 1_000_000 } ?? replica.options.damping
+    func time(_ milliseconds: UInt32?) -> Duration {
+      milliseconds.map { .milliseconds($0) } ?? replica.options.damping
     }
     let suspectAfter = time(policy.suspectAfter)
     let controlPlane = Set(replica.cluster.controlPlane.map(\.id))
@@ -146,11 +147,11 @@ struct RoleReconciler: Sendable {
     for node in peers {
       let id = node.id
       // Silence counts only from the time at which this leader began to expect contact.
-      let silence = now - min(now, lastContact(of: id, in: replica))
-      if silence >= replica.options.raft.electionTimeout { contactSince[id] = nil }
+      let silence = now.elapsed(since: lastContact(of: id, in: replica))
+      if silence >= replica.options.electionTimeout { contactSince[id] = nil }
       if node.isSuspected {
-        guard replica.raft.lastContact(of: id.rawValue) != nil,
-          silence < replica.options.raft.electionTimeout
+        guard replica.raft.contactTime(of: id.rawValue) != nil,
+          silence < replica.options.electionTimeout
         else { continue }
         let since = contactSince[id] ?? now
         contactSince[id] = since
@@ -162,8 +163,8 @@ struct RoleReconciler: Sendable {
     return nil
   }
 
-  private mutating func recordSuspicionIfAllowed(_ node: NodeID, at now: UInt64) -> Bool {
-    let hour: UInt64 = 3_600_000_000_000
+  private mutating func recordSuspicionIfAllowed(_ node: NodeID, at now: Instant) -> Bool {
+    let hour: Duration = .seconds(3600)
     var recent = (suspicions[node] ?? []).filter { $0 + hour > now }
     guard recent.count < 3 else { return false }
     recent.append(now)
@@ -220,9 +221,9 @@ extension Replica {
     let own = options.node
     if state.joint != nil, state.node(own)?.datastoreRole != .voter {
       let candidates = state.nodes(.voter).filter { observation.caughtUp.contains($0.id) }
-      let waited = now.monotonic - min(now.monotonic, roleReconciler.handoverOffered ?? 0)
+      let waited = now.monotonic.elapsed(since: roleReconciler.handoverOffered ?? .zero)
       if let target = candidates.first,
-        roleReconciler.handoverOffered == nil || waited < 3 * options.raft.electionTimeout
+        roleReconciler.handoverOffered == nil || waited < options.electionTimeout * 3
           || !datastoreHasNewVoters
       {
         if roleReconciler.handoverOffered == nil { roleReconciler.handoverOffered = now.monotonic }
@@ -252,7 +253,7 @@ extension Replica {
   }
 
   /// When the next report is due.
-  var nextReport: UInt64 { roleReconciler.lastReport.nextMultiple(of: 1_000_000_000) }
+  var nextReport: Instant { roleReconciler.lastReport.nextMultiple(of: .seconds(1)) }
 
   /// Sends a report once a second. A leader tells all control-plane nodes what it observes. Others
   /// tell the leader of their own health and of workers in contact.
@@ -301,8 +302,8 @@ extension Replica {
   /// overload it gets longer: all nodes write slowly then, and a handover would fail.
   var isDiskUnfit: Bool {
     guard !diskFull, let oldest = pendingWriteTimes.first else { return diskFull }
-    let limit = options.raft.electionTimeout + 4 * raft.extraTimeout
-    return now.monotonic - min(now.monotonic, oldest) > limit
+    let limit = options.electionTimeout + .nanoseconds(4 * raft.extraTimeout)
+    return now.monotonic.elapsed(since: oldest) > limit
   }
 
   /// Hands over if this node's disk or clock is unfit, or its datastore is broken or slow and the
@@ -320,7 +321,7 @@ extension Replica {
   /// Hands over, unless the last attempt was less than three election timeouts ago.
   private mutating func retryHandOver() {
     if let last = roleReconciler.lastHandover,
-      now.monotonic < last + 3 * options.raft.electionTimeout
+      now.monotonic < last + options.electionTimeout * 3
     {
       return
     }

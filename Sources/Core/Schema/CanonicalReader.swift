@@ -47,17 +47,7 @@ private struct CanonicalReader {
   // MARK: Fields
 
   mutating func rawVarint() -> UInt64? {
-    var value: UInt64 = 0
-    var shift: UInt64 = 0
-    // The tenth byte holds one bit.
-    while position < end, shift < 63 || bytes[position] == 1 {
-      let byte = bytes[position]
-      position += 1
-      value |= UInt64(byte & 0x7f) << shift
-      if byte < 0x80 { return byte == 0 && shift > 0 ? nil : value }
-      shift += 7
-    }
-    return nil
+    try? Varint.read(at: &position, end: end, .canonical) { bytes[$0] }
   }
 
   /// Reads a field's length and returns the offset where the field ends.

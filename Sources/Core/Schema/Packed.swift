@@ -184,21 +184,13 @@ struct PackedReader {
     return bytes[offset]
   }
 
+  @inline(__always)
   mutating func number() throws(MalformedData) -> UInt64 {
-    if offset < end, bytes[offset] < 0x80 {
-      defer { offset += 1 }
-      return UInt64(bytes[offset])
+    do {
+      return try Varint.read(at: &offset, end: end, .exact) { bytes[$0] }
+    } catch {
+      throw invalid(error == .cutShort ? "is cut short" : "has a number that is too large")
     }
-    var value: UInt64 = 0
-    for shift in stride(from: UInt64(0), to: 63, by: 7) {
-      let byte = try byte()
-      value |= UInt64(byte & 0x7f) << shift
-      if byte < 0x80 { return value }
-    }
-    // Nine groups of seven bits are 63; the last bit has a byte of its own.
-    let last = try byte()
-    guard last <= 1 else { throw invalid("has a number that is too large") }
-    return value | UInt64(last) << 63
   }
 
   mutating func flag() throws(MalformedData) -> Bool {

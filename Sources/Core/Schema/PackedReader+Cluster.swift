@@ -66,7 +66,7 @@ extension PackedReader {
     let key = try digest()
     let node = NodeID(try fixed())
     let name = try text()
-    let how: DepartedNode.How
+    let how: DepartedNode.DepartureKind
     switch try number() {
     case 0: how = .left
     case 1: how = .removed(forced: false)

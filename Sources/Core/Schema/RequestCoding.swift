@@ -51,7 +51,7 @@ extension Request {
       try checkText(taken.destination, upTo: Limit.path, "BackupTaken.destination")
     case .setUp(let event): try event.checkLimits()
     case .revokeToken, .leave, .settle, .suspect, .recover, .loseReplica, .refetchReplica,
-      .changePolicy, .foundDatastore, .rotateAuthority:
+      .changePolicy, .foundDatastore, .rotateCA:
       break
     }
   }
@@ -197,7 +197,7 @@ extension WireCommand {
       command = .enterMaintenance(
         .with {
           $0.target = maintenance.target
-          if let seconds = maintenance.seconds { $0.seconds = seconds }
+          if let duration = maintenance.duration { $0.seconds = duration.wholeSeconds }
         })
     case .exitMaintenance(let target):
       command = .exitMaintenance(.with { $0.target = target })
@@ -206,7 +206,7 @@ extension WireCommand {
       command = .issueCertificate(WireCertificateIssued(issued))
     case .foundDatastore: command = .foundDatastore(WireCommand.FoundDatastore())
     case .recordBackup(let taken): command = .recordBackup(WireBackupTaken(taken))
-    case .rotateAuthority(let step): command = .rotateAuthority(WireKubernetesCARotated(step))
+    case .rotateCA(let step): command = .rotateAuthority(WireKubernetesCARotated(step))
     case .setUp(let event): command = .setUp(WireEnvelope(bare: event))
     }
   }
@@ -239,7 +239,8 @@ extension Command {
     case .enterMaintenance(let wire):
       guard !wire.target.isEmpty else { throw .missing("Command.EnterMaintenance.target") }
       self = .enterMaintenance(
-        EnterMaintenance(target: wire.target, seconds: wire.hasSeconds ? wire.seconds : nil))
+        EnterMaintenance(
+          target: wire.target, duration: wire.hasSeconds ? .seconds(wire.seconds) : nil))
     case .exitMaintenance(let wire):
       guard !wire.target.isEmpty else { throw .missing("Command.ExitMaintenance.target") }
       self = .exitMaintenance(wire.target)
@@ -256,7 +257,7 @@ extension Command {
     case .issueCertificate(let wire): self = .issueCertificate(try CertificateIssued(wire))
     case .foundDatastore: self = .foundDatastore
     case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
-    case .rotateAuthority(let wire): self = .rotateAuthority(try CARotation(wire))
+    case .rotateAuthority(let wire): self = .rotateCA(try CARotation(wire))
     case .setUp(let wire): self = .setUp(try SetupEvent(bare: wire))
     case nil: throw .missing("Command.command")
     }

@@ -15,7 +15,7 @@ extension WireEnvelope.OneOf_Event {
           $0.task = plan.task.rawValue
           $0.components = plan.components.map(\.rawValue)
           $0.changes = plan.changes.map(WireSetting.init)
-          $0.folder = plan.folder
+          $0.folder = plan.directory
           $0.forced = plan.isForced
         })
     case .rolloutAdvanced(let position):
@@ -84,7 +84,7 @@ extension RolloutPlan {
       try named(name, "RolloutBegun.components")
     }
     changes = [Setting](wire.changes)
-    folder = wire.folder
+    directory = wire.folder
     isForced = wire.forced
   }
 }
@@ -143,7 +143,7 @@ extension SetupEvent {
     case .settingsRecorded(let list), .flagsReported(_, let list): settings = list
     case .rolloutBegun(let plan):
       settings = plan.changes
-      texts = [plan.folder] + plan.components.map(\.rawValue)
+      texts = [plan.directory] + plan.components.map(\.rawValue)
     case .rolloutAdvanced(let position): texts = [position.problem]
     case .userAdded(let user): texts = [user.name] + user.namespaces
     case .userRevoked(let name): texts = [name]

@@ -9,9 +9,9 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-int clinux_stat_entry(int folder, const char *name, struct clinux_entry *out) {
+int clinux_stat_entry(int directory, const char *name, struct clinux_entry *out) {
   struct stat status;
-  if (fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0) return -1;
+  if (fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0) return -1;
   *out = (struct clinux_entry){
       .device = status.st_dev,
       .inode = status.st_ino,
@@ -29,9 +29,9 @@ int clinux_stat_entry(int folder, const char *name, struct clinux_entry *out) {
   return 0;
 }
 
-int clinux_set_modified(int folder, const char *name, int64_t seconds, int64_t nanoseconds) {
+int clinux_set_modified(int directory, const char *name, int64_t seconds, int64_t nanoseconds) {
   struct timespec times[2] = {{0, UTIME_OMIT}, {seconds, nanoseconds}};
-  return utimensat(folder, name, times, AT_SYMLINK_NOFOLLOW);
+  return utimensat(directory, name, times, AT_SYMLINK_NOFOLLOW);
 }
 
 int clinux_clone(int from, int to) { return ioctl(to, FICLONE, from); }

@@ -99,17 +99,17 @@ extension Environment {
     }
   }
 
-  /// Writes a consistent copy without free pages into an empty folder. Writers go on meanwhile.
+  /// Writes a consistent copy without free pages into an empty directory. Writers go on meanwhile.
   /// The copy is not synced.
   /// - Parameter limit: Up to this size, the copy stays in the kernel's cache, so its readers need
   ///   no disk. LMDB writes a larger one past the cache, where it would hold up other syncs.
-  package func copy(to folder: String, cachingUpTo limit: Int) throws(LMDBError) {
+  package func copy(to directory: String, cachingUpTo limit: Int) throws(LMDBError) {
     try enter()
     defer { leave() }
     guard try measure().usedSize <= limit else {
-      return try check(mdb_env_copy2(handle, folder, UInt32(MDB_CP_COMPACT)), "mdb_env_copy2")
+      return try check(mdb_env_copy2(handle, directory, UInt32(MDB_CP_COMPACT)), "mdb_env_copy2")
     }
-    let file = Glibc.open(folder + "/data.mdb", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+    let file = Glibc.open(directory + "/data.mdb", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
     guard file >= 0 else { throw LMDBError(operation: "create the copy", code: errno) }
     defer { Glibc.close(file) }
     try check(mdb_env_copyfd2(handle, file, UInt32(MDB_CP_COMPACT)), "mdb_env_copyfd2")

@@ -1,9 +1,10 @@
+package import Basics
 import CLinux
 
 /// A file's metadata, as stat(2) returns it.
 package struct FileStatus: Hashable, Sendable {
   package enum Kind: Hashable, Sendable {
-    case file, folder, link, socket, other
+    case file, directory, link, socket, other
   }
   package var kind: Kind
   /// The permission bits, with setuid, setgid and sticky.
@@ -14,9 +15,12 @@ package struct FileStatus: Hashable, Sendable {
   package var size: Int64
   package var device: UInt64
   package var inode: UInt64
-  /// When the content last changed, since 1970.
+  /// When the content last changed, in the two parts that stat(2) gives.
   package var seconds: Int64
   package var nanoseconds: Int64
+
+  /// When the content last changed.
+  package var modified: Timestamp { Timestamp(seconds: seconds) + .nanoseconds(nanoseconds) }
 
   /// The metadata of the file at `path`; nil, with errno set, if it cannot be read.
   package init?(_ path: String, followingLinks follows: Bool = false) {
@@ -36,7 +40,7 @@ package struct FileStatus: Hashable, Sendable {
     kind =
       switch file.mode & 0o170000 {
       case 0o100000: .file
-      case 0o040000: .folder
+      case 0o040000: .directory
       case 0o120000: .link
       case 0o140000: .socket
       default: .other

@@ -4,9 +4,9 @@
 import Glibc
 
 package enum FileSystem {
-  /// Makes the names in a folder durable.
+  /// Makes the names in a directory durable.
   /// - Returns: the step that failed, `open` or `sync`; nil if none did.
-  package static func syncFolder(_ path: String) -> String? {
+  package static func syncDirectory(_ path: String) -> String? {
     let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
     guard descriptor >= 0 else { return "open" }
     defer { close(descriptor) }

@@ -23,10 +23,10 @@ package enum ProcFiles {
   package static func text(_ path: String) -> String? { try? read(path) }
 
   /// Returns the ids of all processes.
-  package static func processes(in folder: String = "/proc") throws(Failure) -> [Int32] {
-    let ids = try PathReader.names(in: folder).compactMap { Int32($0) }
+  package static func processes(in directory: String = "/proc") throws(Failure) -> [Int32] {
+    let ids = try PathReader.names(in: directory).compactMap { Int32($0) }
     // A mounted /proc has at least this process.
-    guard !ids.isEmpty else { throw Failure("\(folder) is not mounted") }
+    guard !ids.isEmpty else { throw Failure("\(directory) is not mounted") }
     return ids
   }
 

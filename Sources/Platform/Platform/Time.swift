@@ -16,26 +16,25 @@ extension Timestamp {
 
 /// The clock of the event loops' timers.
 package enum MonotonicClock {
-  /// Returns the time in nanoseconds since some moment before the start of the machine.
-  package static func now() -> UInt64 { NIODeadline.now().uptimeNanoseconds }
+  /// Returns the present instant. The origin is some moment before the start of the machine.
+  package static func now() -> Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
 }
 
 /// The moment at which a command stops waiting.
 package struct Deadline: Sendable {
   /// A time of `MonotonicClock`.
-  package let end: UInt64
+  package let end: Instant
 
-  package init(after duration: Duration) { end = MonotonicClock.now() &+ duration.nanoseconds }
-  package init(seconds: Double) { self.init(after: .milliseconds(Int64(seconds * 1000))) }
+  package init(after duration: Duration) { end = MonotonicClock.now() + max(duration, .zero) }
 
   package var hasPassed: Bool { MonotonicClock.now() >= end }
-  package var remaining: Duration { .nanoseconds(end - min(end, MonotonicClock.now())) }
+  package var remaining: Duration { end.elapsed(since: MonotonicClock.now()) }
 }
 
 /// The time as services get it, so that a test can move it.
 package protocol ServiceClock: Sendable {
-  /// Monotonic nanoseconds.
-  var now: UInt64 { get }
+  /// The monotonic time.
+  var now: Instant { get }
   var wall: Timestamp { get }
   /// Returns false at once if the task is cancelled.
   @discardableResult func sleep(_ duration: Duration) async -> Bool
@@ -47,9 +46,6 @@ extension ServiceClock {
   @discardableResult package func tick(every interval: Duration) async -> Bool {
     await sleep(interval)
   }
-
-  /// The monotonic time, as pure rules take it.
-  package var time: Duration { .nanoseconds(now) }
 
   /// Waits until a signal is above `version`, but no longer than `limit`.
   package func wait(for signal: VersionSignal, above version: UInt64, atMost limit: Duration) async
@@ -81,7 +77,7 @@ extension ServiceClock {
 /// The machine's clocks.
 package struct SystemClock: ServiceClock {
   package init() {}
-  package var now: UInt64 { MonotonicClock.now() }
+  package var now: Instant { MonotonicClock.now() }
   package var wall: Timestamp { .now }
   package func sleep(_ duration: Duration) async -> Bool {
     (try? await Task.sleep(for: duration)) != nil
@@ -94,9 +90,9 @@ package struct SystemClock: ServiceClock {
     await sleep(Self.time(toTickOf: interval, after: now))
   }
 
-  static func time(toTickOf interval: Duration, after now: UInt64) -> Duration {
+  static func time(toTickOf interval: Duration, after now: Instant) -> Duration {
     guard interval >= .milliseconds(250) else { return interval }
     let step: UInt64 = interval > .seconds(1) ? 1_000_000_000 : 250_000_000
-    return interval - .nanoseconds((now + interval.nanoseconds) % step)
+    return interval - .nanoseconds((now + interval).nanoseconds % step)
   }
 }

@@ -1,5 +1,6 @@
 // The steps of `HeldAddresses` for the address of a Service, and what must hold for it.
 
+import Basics
 import Membership
 import Raft
 import Replication
@@ -8,7 +9,7 @@ import Simulator
 /// What a machine knows of a Service's address, and what the invariants remember of that machine.
 struct ServiceAddressState {
   var hold: ServiceAddressHold?
-  var since = Duration.zero
+  var since = Instant.zero
   var isListening = false
   var isClaimed = false
 

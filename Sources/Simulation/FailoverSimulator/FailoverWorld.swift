@@ -147,8 +147,8 @@ package final class FailoverWorld {
     }
   }
 
-  func time(of machine: Machine) -> Duration {
-    .nanoseconds(now / 1000 * machine.clock.rate + machine.clock.offset)
+  func time(of machine: Machine) -> Instant {
+    Instant(nanoseconds: now / 1000 * machine.clock.rate + machine.clock.offset)
   }
 
   /// Has the agent that runs on a machine now take a step, by its own clock.

@@ -175,7 +175,7 @@ enum ClientScenarios {
       try script.expect(script.answer(to: atNew) == state, "a retry gives the same answer")
       try script.settle()
 
-      let ends = NodeClock.wall(at: world.now).adding(seconds: 20)
+      let ends = NodeClock.wall(at: world.now) + .seconds(20)
       let brief = world.workload.drawToken(uses: 0, expires: ends)
       try script.expect(script.isCommitted(.issueToken(brief)), "an invitation for 20 s is issued")
       world.run(for: 25 * second)

@@ -1,4 +1,4 @@
-// Those of scenarios 52 to 61 that need whole nodes.
+// The scenarios from 52 to 61 that need whole nodes.
 
 import Membership
 import Simulator

@@ -5,9 +5,9 @@ import Replication
 
 /// An operator who types only what `muster recover` prints, until the cluster takes writes.
 struct AdvisedOperator {
-  private let standstill: LastingFaultPhase
-  private var world: World { standstill.world }
-  private var objects: DatastoreWorld { standstill.objects }
+  private let phase: LastingFaultPhase
+  private var world: World { phase.world }
+  private var objects: DatastoreWorld { phase.objects }
 
   /// What became of one piece of advice.
   private enum Outcome {
@@ -18,16 +18,16 @@ struct AdvisedOperator {
     case restore
   }
 
-  init(in standstill: LastingFaultPhase) { self.standstill = standstill }
+  init(in phase: LastingFaultPhase) { self.phase = phase }
 
   func followAdvice() {
     var restarted: [NodeID] = []
     var said: [String] = []
     var next: SimulatedNode?
     // A broken node takes two pieces of advice: a restart, and then giving up its disk.
-    for _ in 0..<8 + 2 * standstill.members.count {
-      if next == nil, standstill.takesWrites() { return }
-      guard world.violation == nil, let node = next.take() ?? objects.dice.pick(standstill.members)
+    for _ in 0..<8 + 2 * phase.members.count {
+      if next == nil, phase.takesWrites() { return }
+      guard world.violation == nil, let node = next.take() ?? objects.dice.pick(phase.members)
       else { return }
       // A recovery copies the files of a node that has stopped writing.
       world.run(for: 5 * second) { _ in node.host.writing.isEmpty }
@@ -64,7 +64,7 @@ struct AdvisedOperator {
     _ guide: RecoveryGuide, on node: SimulatedNode, _ plan: RecoveryPlan, after tail: Cluster,
     restarted: inout [NodeID]
   ) -> Outcome {
-    let named = standstill.members.first { $0.name == guide.place }
+    let named = phase.members.first { $0.name == guide.place }
     switch guide.command {
     case "systemctl restart muster":
       let target = named ?? node
@@ -98,7 +98,7 @@ struct AdvisedOperator {
   /// A restore gives up all later writes, so no sound node may have the objects.
   private func requireNoSurvivor() {
     objects.count("advised restores")
-    let survivor = standstill.members.first {
+    let survivor = phase.members.first {
       objects.isUntroubled($0.index) && objects.logEnd($0.index) != nil
     }
     if let survivor { fail("a restore is advised, although \(survivor.name) has the objects") }

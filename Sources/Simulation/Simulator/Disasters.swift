@@ -124,20 +124,20 @@ struct Disasters {
       guard let replica = node.running?.replica, !world.network.isCut(node.index, own.index) else {
         continue
       }
-      var holdings = NodeInventory(incarnation: replica.cluster.incarnation)
-      holdings.hasLeader = replica.leader.flatMap(world.node)?.isLeader == true
-      holdings.isStalled = replica.stalledElection != nil
-      holdings.knownIndex = replica.highestKnownIndex
+      var inventory = NodeInventory(incarnation: replica.cluster.incarnation)
+      inventory.hasLeader = replica.leader.flatMap(world.node)?.isLeader == true
+      inventory.isStalled = replica.stalledElection != nil
+      inventory.knownIndex = replica.highestKnownIndex
       let last = node.disk.lastIndex
-      holdings.log = .init(term: node.disk.term(at: last) ?? 0, index: last)
+      inventory.log = .init(term: node.disk.term(at: last) ?? 0, index: last)
       if node === own || objects.bug != .recoversOnAnyNode {
-        holdings.objects = objects.logEnd(node.index)
+        inventory.objects = objects.logEnd(node.index)
       }
       if objects.bug != .advisesWithoutDatastore {
-        holdings.datastore = part(of: node, objects)
-        if holdings.mayServeRecovery, !takesWrites(node, objects) { holdings.datastore = .broken }
+        inventory.datastore = part(of: node, objects)
+        if inventory.mayServeRecovery, !takesWrites(node, objects) { inventory.datastore = .broken }
       }
-      responses[node.id] = .holds(holdings)
+      responses[node.id] = .holds(inventory)
     }
     return RecoveryPlan(on: own.id, applied: own.cluster, tail: tail, responses: responses)
       .map { ($0, tail) }

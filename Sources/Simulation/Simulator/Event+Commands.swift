@@ -20,7 +20,7 @@ extension Event {
     case (.issueCertificate(let wanted), .certificateIssued(let issued)): wanted == issued
     case (.enterMaintenance, .maintenanceEntered), (.exitMaintenance, .maintenanceExited): true
     case (.foundDatastore, .datastoreFounded), (.recordBackup, .backupTaken),
-      (.rotateAuthority, .kubernetesCARotated):
+      (.rotateCA, .kubernetesCARotated):
       true
     case (.refreshEndpoints(let wanted), _): setsEndpoints(wanted)
     case (.revokeToken, .clusterRecovered), (.revokeToken, .clusterImported),

@@ -15,7 +15,7 @@ extension Invariants {
 
   /// Checks a node that has just started to campaign.
   func checkCampaign(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent
   ) throws(Violation) {
     let raft = running.raft
     let open = node.seen.changes.filter { $0 > raft.appliedIndex && $0 <= raft.commitIndex }
@@ -54,8 +54,9 @@ extension Invariants {
 
   /// - Parameter after: The node's present state; this fills in the part about its leadership.
   func checkLeader(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running, before: SimulatedNode.Seen,
-    after: inout SimulatedNode.Seen, _ options: WorldOptions
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent,
+    before: SimulatedNode.CheckedState,
+    after: inout SimulatedNode.CheckedState, _ options: WorldOptions
   ) throws(Violation) {
     let goesOn = before.leads && before.term == after.term
     if !goesOn {
@@ -91,8 +92,8 @@ extension Invariants {
   }
 
   private func checkProgress(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running,
-    before: [(id: PeerID, match: Index)], after: inout SimulatedNode.Seen
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent,
+    before: [(id: PeerID, match: Index)], after: inout SimulatedNode.CheckedState
   ) throws(Violation) {
     var place = 0
     let members = running.raft.progress
@@ -118,7 +119,7 @@ extension Invariants {
   }
 
   private func checkTail(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running, _ options: WorldOptions
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent, _ options: WorldOptions
   ) throws(Violation) {
     let raft = running.raft
     let count = Int(raft.lastIndex - raft.appliedIndex)

@@ -11,7 +11,8 @@ extension Invariants {
 
   /// - Parameter after: The present state of this leader; this fills in since when it is suspected.
   func checkTrust(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running, after: inout SimulatedNode.Seen,
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent,
+    after: inout SimulatedNode.CheckedState,
     at now: UInt64
   ) throws(Violation) {
     if after.applied != node.seen.applied || !node.seen.leads {
@@ -31,7 +32,7 @@ extension Invariants {
 
   /// Returns whether nothing keeps a leader from recording what it observes.
   private func couldRecord(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running, at now: UInt64
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent, at now: UInt64
   ) -> Bool {
     let cluster = running.replica.cluster
     return cluster.leader == node.id && cluster.term == running.raft.term && cluster.joint == nil

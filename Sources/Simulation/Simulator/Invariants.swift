@@ -135,7 +135,7 @@ struct Invariants {
   /// Checks the log with which a node starts.
   func started(_ node: SimulatedNode) throws(Violation) {
     let image = node.disk.synced
-    node.seen = SimulatedNode.Seen()
+    node.seen = SimulatedNode.CheckedState()
     node.seen.term = image.hardState.term
     var previous: Term = 0
     for entry in image.entries {
@@ -229,7 +229,7 @@ struct Invariants {
   }
 
   private mutating func checkNewLeader(
-    _ node: SimulatedNode, _ running: SimulatedNode.Running
+    _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent
   ) throws(Violation) {
     let leading = running.raft.term
     if let other = leaders[leading], other != node.id {
@@ -250,7 +250,7 @@ struct Invariants {
 
   /// Counts disks instead of acknowledgements, in the configuration that the leader used.
   private func checkQuorum(
-    for index: Index, _ node: SimulatedNode, _ running: SimulatedNode.Running,
+    for index: Index, _ node: SimulatedNode, _ running: SimulatedNode.RunningAgent,
     _ configurations: [Configuration], _ world: World
   ) throws(Violation) {
     guard let term = running.raft.term(at: index) else { return }

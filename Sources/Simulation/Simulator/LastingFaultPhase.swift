@@ -85,7 +85,7 @@ final class LastingFaultPhase {
   }
 
   /// Returns a command that could leave the only copy of the objects behind.
-  private func drawRiskyCommand() -> Workload.Drawn? {
+  private func drawRiskyCommand() -> Workload.DrawnCommand? {
     let all = world.truth.controlPlane
     let sound = all.filter {
       world.node($0.id).map { $0.isUp && objects.isUntroubled($0.index) } == true
@@ -98,7 +98,7 @@ final class LastingFaultPhase {
     case ..<2: (.removeNode(.init(target: target, force: true)), nil)
     case 2: (.leave(member.id), member.id)
     case 3: (.changeRole(.init(target: target, role: .worker)), nil)
-    case 4: (.enterMaintenance(.init(target: target, seconds: nil)), nil)
+    case 4: (.enterMaintenance(.init(target: target, duration: nil)), nil)
     default: (.changePolicy(PolicyChanged(voters: 1)), nil)
     }
   }

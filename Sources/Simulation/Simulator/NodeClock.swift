@@ -25,7 +25,8 @@ package struct NodeClock {
 
   func clock(at time: UInt64) -> ClockReading {
     let wall = Self.wall(at: time).milliseconds + offset
-    return ClockReading(monotonic: monotonic(at: time), wall: Timestamp(milliseconds: wall))
+    return ClockReading(
+      monotonic: Instant(nanoseconds: monotonic(at: time)), wall: Timestamp(milliseconds: wall))
   }
 
   /// Returns the first moment of true time at which the monotonic clock shows `reading`.

@@ -1,7 +1,7 @@
 import Membership
 import Raft
 
-/// The delays that the world has seen reach a node. They limit how patient it may be, whatever it
+/// The delays that the world has seen reach a node. They limit how long it may wait, whatever it
 /// believes itself: each earns one second, up to four, and wears off in ten.
 struct ObservedDelays {
   /// When each peer was last heard, and in which term. Never iterated.

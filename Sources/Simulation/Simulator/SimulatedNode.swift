@@ -15,7 +15,7 @@ package final class SimulatedNode {
   /// The only thing that survives a crash.
   package let disk = SimulatedDisk()
   /// Nil while the node is down.
-  package var running: Running?
+  package var running: RunningAgent?
   /// The number of starts. Occurrences for an earlier start are ignored.
   package internal(set) var boot = 0
   /// The last start before a recovery or a restore. Its frames reach nobody.
@@ -49,7 +49,7 @@ package final class SimulatedNode {
   var diskHangsUntil: UInt64 = 0
 
   // What the invariants have noted about this node.
-  var seen = Seen()
+  var seen = CheckedState()
   /// A violation that is reported only if the other checks find nothing more specific.
   var abstainerViolation: Violation?
   /// Since when its datastore can acknowledge nothing.
@@ -77,16 +77,16 @@ package final class SimulatedNode {
   }
 
   /// Holds the replica, which is large, so that it is never copied.
-  package final class Running {
+  package final class RunningAgent {
     package var replica: Replica
-    var wiring = DatastoreCoordinator()
+    var coordinator = DatastoreCoordinator()
 
     init(_ replica: Replica) { self.replica = replica }
 
     package var raft: Machine { _read { yield replica.raft } }
   }
 
-  struct Seen {
+  struct CheckedState {
     var term: Term = 0
     var commit: Index = 0
     var applied: Index = 0

@@ -130,10 +130,12 @@ package struct Workload {
   // MARK: Random commands
 
   /// A command, and the only node to send it to, if any.
-  typealias Drawn = (command: Command, target: NodeID?)
+  typealias DrawnCommand = (command: Command, target: NodeID?)
 
   /// Returns a command that makes sense in this state; nil for a read.
-  mutating func drawCommand(_ truth: Cluster, _ options: WorldOptions, at time: UInt64) -> Drawn? {
+  mutating func drawCommand(_ truth: Cluster, _ options: WorldOptions, at time: UInt64)
+    -> DrawnCommand?
+  {
     let servers = truth.controlPlane
     let active = truth.nodes.filter(\.isActive)
     if dice.chance(percent: options.readShare) { return nil }
@@ -141,7 +143,7 @@ package struct Workload {
     case ..<32:
       let expires =
         dice.chance(percent: 30)
-        ? NodeClock.wall(at: time).adding(seconds: Int64(1 + dice.below(30))) : nil
+        ? NodeClock.wall(at: time) + .seconds(1 + dice.below(30)) : nil
       return (.issueToken(drawToken(uses: UInt32(dice.below(4)), expires: expires)), nil)
     case ..<37:
       return dice.pick(invitations).map { (.revokeToken($0.id), nil) }
@@ -177,7 +179,7 @@ package struct Workload {
     return dice.chance(percent: 5) ? dice.pick(active)?.name : nil
   }
 
-  private mutating func drawUpkeep(_ active: [Member], _ options: WorldOptions) -> Drawn? {
+  private mutating func drawUpkeep(_ active: [Member], _ options: WorldOptions) -> DrawnCommand? {
     if dice.chance(percent: 10) { return (.foundDatastore, nil) }
     if dice.chance(percent: 40) { return drawRole(active, options) }
     if dice.chance(percent: 15) {
@@ -188,12 +190,12 @@ package struct Workload {
       return (.exitMaintenance(member.name), nil)
     }
     return dice.pick(active).map {
-      (.enterMaintenance(.init(target: $0.name, seconds: Int64(1 + dice.below(20)))), nil)
+      (.enterMaintenance(.init(target: $0.name, duration: .seconds(1 + dice.below(20)))), nil)
     }
   }
 
   /// Promotes a worker while the control plane may grow, else demotes a control-plane node.
-  private mutating func drawRole(_ active: [Member], _ options: WorldOptions) -> Drawn? {
+  private mutating func drawRole(_ active: [Member], _ options: WorldOptions) -> DrawnCommand? {
     let present = active.filter { !lostNodes.contains($0.id) }
     let servers = present.filter(\.isControlPlane)
     let workers = present.filter { !$0.isControlPlane }
@@ -212,7 +214,7 @@ package struct Workload {
     }
   }
 
-  private mutating func drawRefresh(_ active: [Member]) -> Drawn? {
+  private mutating func drawRefresh(_ active: [Member]) -> DrawnCommand? {
     guard let member = dice.pick(active) else { return nil }
     let refreshed = EndpointRefreshed(
       node: member.id, endpoints: member.record.endpoints,
@@ -221,7 +223,7 @@ package struct Workload {
     return (.refreshEndpoints(refreshed), nil)
   }
 
-  private mutating func drawDeparture(_ truth: Cluster, _ active: [Member]) -> Drawn? {
+  private mutating func drawDeparture(_ truth: Cluster, _ active: [Member]) -> DrawnCommand? {
     if let dead = lostNodes.first(where: { truth.node($0)?.isActive == true }) {
       // Nobody else departs while a lost machine still counts.
       let force = dice.chance(percent: 30)

@@ -1,6 +1,7 @@
 // Simulated clients: they send requests to any node, and retry under the same id while the outcome
 // is unknown.
 
+import Basics
 package import Membership
 import Raft
 import Replication
@@ -64,13 +65,13 @@ extension World {
     guard node.isUp else { return }
     let (caller, deadline) = drawCaller(at: node)
     workload.calls[caller] = .read(known: invariants.acknowledged, begun: now)
-    post(.read(caller, deadline: deadline), to: node)
+    post(.read(caller, deadline: Instant(nanoseconds: deadline)), to: node)
   }
 
   package func attempt(_ number: Int) {
     let operation = workload.operations[number]
     guard operation.state == .open else { return }
-    if let patience = operation.maxAttempts, operation.attempts >= patience {
+    if let limit = operation.maxAttempts, operation.attempts >= limit {
       return workload.note(.abandoned, of: number, at: now)
     }
     var node = workload.dice.pick(nodes.filter(\.isUp))
@@ -85,7 +86,7 @@ extension World {
     let (caller, deadline) = drawCaller(at: node)
     workload.calls[caller] = .operation(number, known: invariants.acknowledged)
     if options.plantedBug == .losesRequests, workload.dice.chance(percent: 5) { return }
-    post(.request(caller, request, deadline: deadline), to: node)
+    post(.request(caller, request, deadline: Instant(nanoseconds: deadline)), to: node)
   }
 
   private func drawCaller(at node: SimulatedNode) -> (Caller, deadline: UInt64) {

@@ -12,15 +12,15 @@ extension World {
     let world = World(options, trace: trace)
     world.run(for: options.duration)
     world.run(for: 30 * second) { !$0.faultsPause }
-    let absence = MinorityOutage(world: world)
-    let absent = absence.chooseAbsentNodes()
+    let outage = MinorityOutage(world: world)
+    let absent = outage.chooseAbsentNodes()
     world.heal(without: absent)
     if !absent.isEmpty {
-      absence.checkServiceWithout(absent)
+      outage.checkServiceWithout(absent)
       world.heal()
     }
     world.recover()
-    if let standstill = LastingFaultPhase(in: world) { standstill.run() }
+    if let phase = LastingFaultPhase(in: world) { phase.run() }
     world.statistics.objects = world.objects?.counts ?? [:]
     return world
   }
@@ -62,7 +62,7 @@ extension World {
     let state = askForChange(of: member, within: 60 * second)
     if violation == nil {
       // If most clocks are a year ahead, the ids of a client with a correct clock look too old.
-      let isBehind = truth.lastTime > NodeClock.wall(at: now).adding(seconds: 3600)
+      let isBehind = truth.lastTime > NodeClock.wall(at: now) + .seconds(3600)
       switch state {
       case .committed: settle(within: 10 * second)
       case .refused(code: "command-forgotten") where isBehind: settle(within: 10 * second)

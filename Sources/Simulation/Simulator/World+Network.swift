@@ -122,7 +122,7 @@ extension World {
       case .raft(var message) = frame, case .append(var append) = message.body,
       let entry = append.entries.first, var envelope = try? Envelope(decoding: entry.payload)
     else { return frame }
-    envelope.time = envelope.time.adding(seconds: 1)
+    envelope.time = envelope.time + .seconds(1)
     append.entries[0].payload = envelope.encoded()
     message.body = .append(append)
     return .raft(message)

@@ -1,5 +1,6 @@
 // The life of a node, and what a host does for its replica.
 
+import Basics
 import Membership
 import Raft
 package import Replication
@@ -54,8 +55,8 @@ extension World {
     raft.maxUncommittedBytes = options.maxUncommittedBytes
     var settings = Replica.Options(node: node.id, name: node.id.description, raft: raft)
     if !options.electsAtStart { settings.raft.firstElectionDelay = nil }
-    settings.damping = options.damping
-    settings.livenessWindow = 3 * options.damping
+    settings.damping = .nanoseconds(options.damping)
+    settings.livenessWindow = settings.damping * 3
     node.earlierDisks = node.earlierDisks.suffix(3) + [(node.diskBoot, node.disk.synced)]
     node.diskBoot += 1
     node.greeting = PeerGreeting(
@@ -67,11 +68,11 @@ extension World {
     let cluster = try node.disk.fold(through: wholeLog)
     var hardState = node.disk.synced.hardState
     if let wholeLog { hardState.commit = wholeLog }
-    let running = SimulatedNode.Running(
+    let running = SimulatedNode.RunningAgent(
       Replica(
         options: settings, cluster: cluster, hardState: hardState, log: node.disk,
         peerRecords: node.peerRecords, at: node.clock.clock(at: now)))
-    _ = running.wiring.follow(cluster)
+    _ = running.coordinator.follow(cluster)
     node.running = running
     try invariants.started(node)
     note(1, UInt64(node.index), UInt64(node.boot), running.raft.term) {
@@ -163,12 +164,12 @@ extension World {
     let inputs = node.host.inbox
     node.host.inbox = []
     let clock = node.clock.clock(at: now)
-    invariants.countLeadingTime(node, at: clock.monotonic)
+    invariants.countLeadingTime(node, at: clock.monotonic.nanoseconds)
     for input in inputs {
       if case .frame(let from, .raft(let message)) = input {
         statistics.count(message, at: running.raft.role)
         if node.seen.leads { node.seen.heard[from] = node.seen.ledFor }
-        node.host.delays.heard(from, in: message.term, at: clock.monotonic)
+        node.host.delays.heard(from, in: message.term, at: clock.monotonic.nanoseconds)
       }
       try take(input, by: node, running, at: clock)
     }
@@ -186,12 +187,12 @@ extension World {
     try perform(effects, of: node)
     try invariants.check(node, statistics: &statistics, in: self)
     if let violation = node.abstainerViolation { throw violation }
-    try checkDeadlines(of: node, at: clock.monotonic)
-    scheduleWake(node, running.replica.deadline, clock.monotonic)
+    try checkDeadlines(of: node, at: clock.monotonic.nanoseconds)
+    scheduleWake(node, running.replica.deadline.nanoseconds, clock.monotonic.nanoseconds)
   }
 
   private func take(
-    _ input: ReplicaInput, by node: SimulatedNode, _ running: SimulatedNode.Running,
+    _ input: ReplicaInput, by node: SimulatedNode, _ running: SimulatedNode.RunningAgent,
     at clock: ClockReading
   ) throws(Violation) {
     let before = running.raft.role
@@ -202,7 +203,7 @@ extension World {
       running.replica.step(input, at: clock)
     }
     if running.raft.role == .candidate {
-      node.host.delays.campaigns(in: running.raft.term, at: clock.monotonic)
+      node.host.delays.campaigns(in: running.raft.term, at: clock.monotonic.nanoseconds)
     }
     if before == .follower, running.raft.role != .follower {
       try invariants.checkCampaign(node, running)

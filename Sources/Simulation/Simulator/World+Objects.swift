@@ -1,4 +1,4 @@
-// Runs each node's datastore beside its membership, wired as in production (`DatastoreCoordinator`).
+// Runs each node's datastore beside its membership, with production's `DatastoreCoordinator`.
 //
 // The datastores share the machines' crashes and the network's cuts. They have a queue and random
 // numbers of their own, and know only the true time.
@@ -28,19 +28,21 @@ extension World {
     // It may work only for a moment between two checks, and report that.
     if node.brokenSince != nil, canAcknowledge(node) { node.brokenSince = nil }
     var inputs: [DatastoreInput] = []
-    if !effects.events.isEmpty, let roles = running.wiring.follow(running.replica.cluster) {
+    if !effects.events.isEmpty, let roles = running.coordinator.follow(running.replica.cluster) {
       inputs.append(.roles(roles))
     }
     if effects.leadershipChanged {
-      running.wiring.followLeadership(of: running.replica)
+      running.coordinator.followLeadership(of: running.replica)
       inputs.append(.preferLeader(running.replica.leader?.rawValue))
     }
     if effects.abstentionMessage != nil || effects.hasRefetched {
-      running.wiring.isDoubtful = !effects.hasRefetched
+      running.coordinator.isDoubtful = !effects.hasRefetched
       inputs.append(.trust(effects.hasRefetched))
     }
     for input in inputs { objects.input(input, to: node.index) }
-    guard running.wiring.takeStart(), let founding = running.wiring.founding else { return }
+    guard running.coordinator.takeStart(), let founding = running.coordinator.founding else {
+      return
+    }
     // A real node first examines its files.
     let boot = node.boot
     objects.after(objects.dice.time(upTo: 300 * millisecond)) {

@@ -24,7 +24,7 @@ struct CertificateTests {
   ) -> CertificateIssued {
     CertificateIssued(
       node: NodeID(node), subject: subject ?? use.subject(of: "n\(node)"), certificate: key(9),
-      serial: [1, 2], expires: harness.now.adding(seconds: 86_400))
+      serial: [1, 2], expires: harness.now + .seconds(86_400))
   }
 
   private func refusal(
@@ -44,7 +44,7 @@ struct CertificateTests {
       #expect(refusal(&harness, issued(harness, use)) == nil)
       let known = try #require(harness.cluster.node(NodeID(5))?.certificate(use))
       #expect(known.index == harness.cluster.lastIndex)
-      #expect(known.expires == harness.now.adding(seconds: 86_400))
+      #expect(known.expires == harness.now + .seconds(86_400))
       let again = refusal(&harness, issued(harness, use))
       #expect(again?.code == "certificate-refused" && again?.exitCode == .refused)
       #expect(again?.message.contains("index \(known.index)") == true)
@@ -83,15 +83,15 @@ struct CertificateTests {
   @Test("Certificates are issued within an hour after the join, unless the token is revoked")
   func time() throws {
     var late = try makeHarness()
-    late.now = late.now.adding(seconds: 3600)
+    late.now = late.now + .seconds(3600)
     #expect(refusal(&late, issued(late, .proxy)) == nil)
-    late.now = late.now.adding(seconds: 1)
+    late.now = late.now + .seconds(1)
     #expect(refusal(&late, issued(late, .kubelet))?.code == "certificate-refused")
     var revoked = try makeHarness()
     try revoked.submit(.revokeToken(TokenID(5)))
     #expect(refusal(&revoked, issued(revoked, .proxy))?.code == "token-revoked")
     var ahead = try makeHarness()
-    ahead.clock = ahead.now.adding(seconds: -7200)
+    ahead.clock = ahead.now - .seconds(7200)
     #expect(refusal(&ahead, issued(ahead, .proxy)) == nil)
   }
 

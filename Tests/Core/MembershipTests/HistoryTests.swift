@@ -112,7 +112,7 @@ import Testing
               .init(hash: secret(n), roles: [.controlPlane]),
               .init(hash: secret(n + 1000), roles: [.worker]),
             ], uses: UInt32.random(in: 0...5, using: &random),
-            expires: chance(50) ? harness.now.adding(seconds: 7200) : nil))
+            expires: chance(50) ? harness.now + .seconds(7200) : nil))
       case 8..<10: return .revokeToken(TokenID(UInt64.random(in: 0..<60, using: &random)))
       case 10..<34: return join()
       case 34..<38: return .leave(some)
@@ -166,7 +166,8 @@ import Testing
         return .exitMaintenance((pick(away)?.id ?? some).description)
       }
       let seconds = chance(50) ? Int64.random(in: 0...100_000, using: &random) : nil
-      return .enterMaintenance(.init(target: some.description, seconds: seconds))
+      return .enterMaintenance(
+        .init(target: some.description, duration: seconds.map { .seconds($0) }))
     }
 
     mutating func join() -> Command {

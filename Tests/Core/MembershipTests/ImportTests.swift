@@ -54,7 +54,7 @@ import Testing
     where old.state(at: after.lastTime) != .active {
       #expect(old == new, "a token that was not active is unchanged")
     }
-    let recent = before.lastTime.adding(seconds: -3600)
+    let recent = before.lastTime - .seconds(3600)
     for session in before.recentCommands.all.suffix(100) where session.time >= recent {
       let known = after.recentCommands[session.command]
       #expect(known?.first == session.first, "executed commands are remembered")

@@ -29,7 +29,7 @@ func inconsistency(
     #expect(inconsistency(harness, event, index: harness.cluster.lastIndex) != nil)
     #expect(inconsistency(harness, event, index: harness.cluster.lastIndex + 2) != nil)
     #expect(inconsistency(harness, event, term: 0) != nil)
-    #expect(inconsistency(harness, event, time: harness.now.adding(seconds: -1)) != nil)
+    #expect(inconsistency(harness, event, time: harness.now - .seconds(1)) != nil)
   }
 
   @Test("An event that contradicts the state is reported and changes nothing")
@@ -116,12 +116,12 @@ func inconsistency(
     for _ in 0..<6 {
       try harness.submit(.suspect(node))
       try harness.submit(.recover(node))
-      harness.now = harness.now.adding(seconds: 60)
+      harness.now = harness.now + .seconds(60)
     }
     #expect(throws: Refusal.suspectedTooOften("n2", since: first)) {
       try harness.submit(.suspect(node))
     }
-    harness.now = first.adding(seconds: 3600)
+    harness.now = first + .seconds(3600)
     #expect(throws: Never.self) { try harness.submit(.suspect(node)) }
     #expect(
       try harness.submit(.suspect(node))

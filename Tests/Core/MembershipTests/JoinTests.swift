@@ -38,7 +38,7 @@ import Testing
     let last = Token.Redemption(node: NodeID(2), name: "n2", index: joined, time: harness.now)
     #expect(seen.last == .tokenUsedUp(used, uses: 1, last: last))
 
-    let expires = harness.now.adding(seconds: 60)
+    let expires = harness.now + .seconds(60)
     let short = try harness.invite(4, expires: expires)
     harness.now = expires
     seen.append(ask(&harness, 4, secret: secret(4)))
@@ -165,12 +165,12 @@ import Testing
     var harness = ClusterHarness.formed()
     let right = harness.now
     // A leader's clock was three years ahead and was then corrected.
-    harness.now = right.adding(seconds: 3 * 365 * 86_400)
+    harness.now = right + .seconds(3 * 365 * 86_400)
     try harness.invite(2)
     harness.clock = right
-    let end = right.adding(seconds: 1800)
+    let end = right + .seconds(1800)
     for n in 3...4 { try harness.invite(n, expires: end) }
-    harness.clock = right.adding(seconds: 1799)
+    harness.clock = right + .seconds(1799)
     #expect(ask(&harness, 3, secret: secret(3)) == nil)
     harness.clock = end
     #expect(ask(&harness, 4, secret: secret(4)) == .tokenExpired(TokenID(4), at: end))
@@ -181,11 +181,11 @@ import Testing
   @Test("A clock that falls behind does not revive an expired token")
   func clockBehind() throws {
     var harness = ClusterHarness.formed()
-    let end = harness.now.adding(seconds: 60)
+    let end = harness.now + .seconds(60)
     try harness.invite(2, expires: end)
     harness.now = end
     try harness.invite(3)
-    harness.clock = end.adding(seconds: -30)
+    harness.clock = end - .seconds(30)
     #expect(ask(&harness, 2, secret: secret(2)) == .tokenExpired(TokenID(2), at: end))
   }
 

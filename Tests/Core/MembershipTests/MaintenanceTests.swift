@@ -5,7 +5,8 @@ import Testing
 @Suite struct MaintenanceTests {
   private func enter(_ harness: inout ClusterHarness, _ name: String, seconds: Int64? = nil) throws
   {
-    try harness.submit(.enterMaintenance(.init(target: name, seconds: seconds)))
+    try harness.submit(
+      .enterMaintenance(.init(target: name, duration: seconds.map { .seconds($0) })))
   }
 
   @Test("A voter in maintenance lends its vote in one joint change, and gets it back afterwards")
@@ -33,12 +34,12 @@ import Testing
   func recordedTimeAhead() throws {
     var harness = try ClusterHarness.controlPlane(3)
     let right = harness.now
-    harness.now = right.adding(seconds: 86_400)
+    harness.now = right + .seconds(86_400)
     harness.clock = right
     try enter(&harness, "n2", seconds: 3600)
-    #expect(harness.cluster.memberWithExpiredMaintenance(at: right.adding(seconds: 3599)) == nil)
+    #expect(harness.cluster.memberWithExpiredMaintenance(at: right + .seconds(3599)) == nil)
     #expect(
-      harness.cluster.memberWithExpiredMaintenance(at: right.adding(seconds: 3600))?.name == "n2")
+      harness.cluster.memberWithExpiredMaintenance(at: right + .seconds(3600))?.name == "n2")
   }
 
   @Test("Without an eligible borrower, the vote stays")
@@ -135,13 +136,13 @@ import Testing
     var harness = try ClusterHarness.controlPlane(3)
     try enter(&harness, "n2", seconds: 60)
     let since = harness.now
-    #expect(harness.cluster.memberWithExpiredMaintenance(at: since.adding(seconds: 59)) == nil)
+    #expect(harness.cluster.memberWithExpiredMaintenance(at: since + .seconds(59)) == nil)
     #expect(
-      harness.cluster.memberWithExpiredMaintenance(at: since.adding(seconds: 60))?.name == "n2")
-    harness.now = since.adding(seconds: 30)
+      harness.cluster.memberWithExpiredMaintenance(at: since + .seconds(60))?.name == "n2")
+    harness.now = since + .seconds(30)
     try enter(&harness, "n2", seconds: 60)
     #expect(harness.cluster.node(NodeID(2))?.maintenance?.since == since)
-    #expect(harness.cluster.memberWithExpiredMaintenance(at: since.adding(seconds: 60)) == nil)
+    #expect(harness.cluster.memberWithExpiredMaintenance(at: since + .seconds(60)) == nil)
     let events = harness.log.count
     try enter(&harness, "n2", seconds: 60)
     #expect(harness.log.count == events, "a repeated request changes nothing")
@@ -153,7 +154,7 @@ import Testing
     harness.applyRolePolicy()
     try harness.submit(.leave(NodeID(2)))
     harness.applyRolePolicy()
-    #expect(harness.cluster.memberWithExpiredMaintenance(at: since.adding(seconds: 9999)) == nil)
+    #expect(harness.cluster.memberWithExpiredMaintenance(at: since + .seconds(9999)) == nil)
     #expect(throws: Refusal.self) { try enter(&harness, "n2") }
   }
 

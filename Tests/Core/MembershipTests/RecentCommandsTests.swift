@@ -29,7 +29,7 @@ import Testing
     unready.apiserverReady = false
     let id = harness.newCommandID()
     try harness.submit(.refreshEndpoints(ready), id: id)
-    harness.now = harness.now.adding(seconds: 1)
+    harness.now = harness.now + .seconds(1)
     for i in 0..<RecentCommands.limit {
       try harness.submit(.refreshEndpoints(i % 2 == 0 ? unready : ready))
     }
@@ -50,7 +50,7 @@ import Testing
         id: token, secrets: [.init(hash: secret(5), roles: [.worker])], uses: 1, expires: nil))
     try harness.submit(issue, id: id)
     for hour in 0..<24 {
-      harness.now = harness.now.adding(seconds: 3600)
+      harness.now = harness.now + .seconds(3600)
       try harness.invite(100 + hour)
     }
     #expect(harness.cluster.recentCommands[id] != nil)
@@ -70,7 +70,7 @@ import Testing
     try harness.submit(issue, id: id)
     let index = harness.cluster.lastIndex
     let right = harness.now
-    harness.now = harness.now.adding(seconds: 366 * 86_400)
+    harness.now = harness.now + .seconds(366 * 86_400)
     try harness.invite(6)
     harness.clock = right
     #expect(
@@ -83,7 +83,7 @@ import Testing
   func future() throws {
     var harness = try ClusterHarness.controlPlane(1)
     func ask(_ seconds: Int64) throws(Refusal) {
-      let id = CommandID(at: harness.now.adding(seconds: seconds), random: (1, 1))
+      let id = CommandID(at: harness.now + .seconds(seconds), random: (1, 1))
       try harness.submit(.revokeToken(TokenID(1)), id: id)
     }
     #expect(throws: Refusal.tokenMissing(TokenID(1))) { try ask(3600) }
@@ -97,7 +97,7 @@ import Testing
     let right = harness.now
     // A clock was a year ahead for a while, and so were the ids from it.
     for hour in 0..<30 {
-      harness.now = right.adding(seconds: 365 * 86_400 + Int64(hour) * 3600)
+      harness.now = right + .seconds(365 * 86_400 + Int64(hour) * 3600)
       try harness.invite(20 + hour)
     }
     let id = CommandID(at: right, random: (1, 1))
@@ -111,7 +111,7 @@ import Testing
   func recordedTimeSlightlyAhead() throws {
     var harness = try ClusterHarness.controlPlane(1)
     let right = harness.now
-    harness.now = right.adding(seconds: 1800)
+    harness.now = right + .seconds(1800)
     try harness.invite(20)
     let refreshed = EndpointRefreshed(
       node: NodeID(1), endpoints: endpoints(1), apiserverReady: true, version: "1")
@@ -143,7 +143,7 @@ import Testing
   func restored() throws {
     var harness = try ClusterHarness.controlPlane(3)
     for hour in 0..<30 {
-      harness.now = harness.now.adding(seconds: 3600)
+      harness.now = harness.now + .seconds(3600)
       try harness.invite(20 + hour)
     }
     try harness.join(4)

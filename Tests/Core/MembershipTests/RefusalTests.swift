@@ -16,7 +16,7 @@ import Testing
       node: NodeID(4), name: "n4", key: key(4), how: .left, index: 99, time: time,
       actor: "root@n4", reason: "")
     let last = Token.Redemption(node: NodeID(2), name: "n2", index: 17, time: time)
-    let loss = { (when: Refusal.QuorumLoss.When, voters: [String], reachable: [String]) in
+    let loss = { (when: Refusal.QuorumLoss.LossTiming, voters: [String], reachable: [String]) in
       Refusal.quorumLoss(
         "n3",
         Refusal.QuorumLoss(

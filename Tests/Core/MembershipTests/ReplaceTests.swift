@@ -142,7 +142,7 @@ import Testing
   @Test("Replacing a node with a borrowed vote ends the loan")
   func maintenance() throws {
     var harness = try ClusterHarness.controlPlane(4)
-    try harness.submit(.enterMaintenance(.init(target: "n2", seconds: nil)))
+    try harness.submit(.enterMaintenance(.init(target: "n2", duration: nil)))
     harness.applyRolePolicy()
     #expect(harness.cluster.node(NodeID(2))?.voteLentTo == NodeID(4))
     lose(&harness, allBut: [1, 2, 3])

@@ -5,7 +5,7 @@ import Testing
 @Suite("The rotation of the Kubernetes CA")
 struct RotationTests {
   private func step(_ stage: CARotation.Stage, _ new: Int) -> Command {
-    .rotateAuthority(
+    .rotateCA(
       .init(stage: stage, certificate: key(new), previous: key(0), expires: .init(milliseconds: 1)))
   }
 

@@ -24,7 +24,7 @@ import Testing
     secrets.previous-key - kube-apiserver
     service-range - kube-apiserver kube-controller-manager coredns kubelet
     """
-  /// The same for the settings that release 0.4.0 adds.
+  /// The rows of the settings that release 0.4.0 adds.
   private static let rowsOfFourthRelease = """
     backup.credentials -
     backup.every 1h
@@ -39,7 +39,7 @@ import Testing
     probes off kubelet
     trash-gives-way off
     """
-  /// The same for release 0.5.0.
+  /// The rows of the settings that release 0.5.0 adds.
   private static let rowsOfFifthRelease = """
     acme.ca -
     acme.credentials -

@@ -247,9 +247,9 @@ private struct SetupDice {
           refusals += 1
         }
         for member in harness.cluster.nodes where member.isActive {
-          let wish = NodeRange(
+          let request = NodeRange(
             node: member.id, number: dice.roll(12), address: "10.0.0.\(dice.roll(2))/24")
-          try harness.submit(.setUp(.rangeAssigned(wish)))
+          try harness.submit(.setUp(.rangeAssigned(request)))
         }
         let now = harness.cluster.setup.numbers
         #expect(
@@ -287,12 +287,12 @@ private struct SetupDice {
   func users() throws {
     var harness = try kubernetes()
     func add(_ id: UInt64) throws(Refusal) {
-      let end = harness.now.adding(seconds: 60)
+      let end = harness.now + .seconds(60)
       try harness.submit(.setUp(.userAdded(.init(id: id, name: "ci", role: .view, expires: end))))
     }
     try add(1)
     #expect(throws: Refusal.self) { try add(2) }
-    harness.now = harness.now.adding(seconds: 60)
+    harness.now = harness.now + .seconds(60)
     try add(3)
     try harness.submit(.setUp(.userRevoked(name: "ci")))
     #expect(throws: Refusal.self) { try harness.submit(.setUp(.userRevoked(name: "ci"))) }

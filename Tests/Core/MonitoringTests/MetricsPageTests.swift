@@ -1,3 +1,4 @@
+import Basics
 import Monitoring
 import Testing
 
@@ -35,7 +36,7 @@ import Testing
   func histograms() {
     var histogram = Histogram()
     for milliseconds in [1, 3, 3, 20_000] as [UInt64] {
-      histogram.record(from: 0, to: milliseconds * 1_000_000)
+      histogram.record(from: .zero, to: Instant(nanoseconds: milliseconds * 1_000_000))
     }
     var page = MetricsPage()
     page.add("a_seconds", "The time.", [([:], histogram), (["type": "read"], Histogram())])

@@ -53,7 +53,7 @@ struct ClusterBuilder {
     _ n: Int, _ role: NodeRole = .controlPlane, at address: String? = nil, domain: String = "1",
     ready: Bool = true
   ) {
-    now = now.adding(seconds: 60)
+    now = now + .seconds(60)
     var node = record(n, at: address ?? "10.0.0.\(n)", role)
     node.domainField = domain
     append(.nodeJoined(NodeJoined(node: node, token: TokenID(0x7f3a))), actor: "token 7f3a")

@@ -9,11 +9,13 @@ import Testing
     var builder = ClusterBuilder(controlPlane: 3)
     builder.join(4, .worker)
     var sightings: [NodeID: ObservedHealth.NodeObservation] = [:]
-    for n in 2...4 { sightings[NodeID(UInt64(n))] = .init(ready: true, contactAge: 5) }
+    for n in 2...4 {
+      sightings[NodeID(UInt64(n))] = .init(ready: true, contactAge: .milliseconds(5))
+    }
     let replicas = (1...3).map { n in
       var replica = HealthFacts.ReplicaFacts(name: "n\(n)", applied: builder.cluster.lastIndex)
-      replica.clockAhead = Int64(n) * 100
-      replica.clockError = 2
+      replica.clockAhead = .milliseconds(n * 100)
+      replica.clockError = .milliseconds(2)
       replica.logUsage = 0.1
       replica.diskFree = 1 << 33
       return replica
@@ -105,8 +107,8 @@ import Testing
       says: "n3 differs from the others at index"
     ) { $0.divergent = ["n3"] },
     Case(testDescription: "clocks apart", fails: ["clocks"], says: "n3 is 1005 ms ahead of n1") {
-      $0.replicas[0].clockAhead = 0
-      $0.replicas[2].clockAhead = 1005
+      $0.replicas[0].clockAhead = .milliseconds(0)
+      $0.replicas[2].clockAhead = .milliseconds(1005)
     },
     Case(testDescription: "a full disk", fails: ["space"], says: "n2 has 63 MiB left") {
       $0.replicas[1].diskFree = 63 << 20

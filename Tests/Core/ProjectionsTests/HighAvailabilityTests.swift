@@ -54,7 +54,7 @@ import Testing
     let one = HighAvailability(builder.cluster, observedHealth: seen(nodes(1, 2)))
     #expect(one.quorumHeld && one.critical == ["n1", "n2"])
     var behind = seen(nodes(1))
-    behind.observations[NodeID(2)] = .init(ready: true, contactAge: 3)
+    behind.observations[NodeID(2)] = .init(ready: true, contactAge: .milliseconds(3))
     #expect(HighAvailability(builder.cluster, observedHealth: behind).quorumHeld)
     behind.unhealthyReasons[NodeID(2)] = .disk
     #expect(!HighAvailability(builder.cluster, observedHealth: behind).quorumHeld)
@@ -201,10 +201,10 @@ import Testing
     let answer = HighAvailability(
       builder.cluster,
       observedHealth: ObservedHealth(
-        observer: NodeID(2), hasLeader: true, healthyVoters: nodes(1, 2, 3), age: 7))
+        observer: NodeID(2), hasLeader: true, healthyVoters: nodes(1, 2, 3), age: .milliseconds(7)))
     #expect(!answer.recorded.isHighlyAvailable && answer.recorded.healthy == ["n1", "n2"])
     #expect(answer.observed?.verdict.isHighlyAvailable == true)
-    #expect(answer.observed?.by == "n2" && answer.observed?.age == 7)
+    #expect(answer.observed?.by == "n2" && answer.observed?.age == .milliseconds(7))
     #expect(!answer.isHighlyAvailable && answer.critical == ["n1", "n2"])
   }
 }

@@ -18,15 +18,15 @@ struct NextStepTests {
       let n = Int(member.id.rawValue)
       if let silence = silent[n] {
         guard let silence else { continue }
-        sightings[member.id] = .init(ready: silence < 2000, contactAge: silence)
+        sightings[member.id] = .init(ready: silence < 2000, contactAge: .milliseconds(silence))
       } else {
-        sightings[member.id] = .init(ready: true, contactAge: 38)
+        sightings[member.id] = .init(ready: true, contactAge: .milliseconds(38))
         if hindered[n] == nil, member.isControlPlane { healthy.insert(member.id) }
       }
     }
     let reasons = hindered.map { (NodeID(UInt64($0)), $1) }
     return StatusReport(
-      builder.cluster, now: builder.now.adding(seconds: seconds),
+      builder.cluster, now: builder.now + .seconds(seconds),
       observedHealth: ObservedHealth(
         observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy, observations: sightings,
         unobserved: unseen, unhealthyReasons: Dictionary(uniqueKeysWithValues: reasons)),
@@ -114,7 +114,7 @@ struct NextStepTests {
   @Test("A node that counts needs no action, even if the report on it is a second old")
   func told() {
     let builder = ClusterBuilder(controlPlane: 3)
-    let late = ObservedHealth.NodeObservation(ready: true, contactAge: 1_400)
+    let late = ObservedHealth.NodeObservation(ready: true, contactAge: .milliseconds(1_400))
     let observedHealth = ObservedHealth(
       observer: NodeID(2), hasLeader: true, healthyVoters: [NodeID(1), NodeID(2), NodeID(3)],
       observations: [NodeID(1): late, NodeID(3): late])
@@ -185,7 +185,7 @@ struct NextStepTests {
     let three = ClusterBuilder(controlPlane: 3)
     func last(_ since: Int64?, hasLeader: Bool = true) -> String {
       var report = report(three, hasLeader: hasLeader)
-      report.basis = .local(sinceLeader: since)
+      report.basis = .local(sinceLeader: since.map { .milliseconds($0) })
       return report.pretty.split(separator: "\n").last.map(String.init) ?? ""
     }
     #expect(last(0).hasSuffix("leader n1, which no majority of voters has confirmed just now"))

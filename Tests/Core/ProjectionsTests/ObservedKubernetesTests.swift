@@ -31,7 +31,7 @@ import Testing
     var health = ObservedHealth(
       observer: NodeID(1), hasLeader: true, healthyVoters: Set(alive).subtracting([NodeID(4)]),
       observations: Dictionary(
-        uniqueKeysWithValues: alive.map { ($0, .init(ready: true, contactAge: 5)) }))
+        uniqueKeysWithValues: alive.map { ($0, .init(ready: true, contactAge: .milliseconds(5))) }))
     health.kubernetes = ObservedKubernetes(nodes: nodes, readyServers: servers)
     let facts = HealthFacts(
       cluster: cluster, observedHealth: health, isConfirmed: true,
@@ -48,7 +48,7 @@ import Testing
   }
 
   private func time(_ seconds: Int64) -> Timestamp {
-    Timestamp(milliseconds: now.milliseconds + seconds * 1000)
+    now + .seconds(seconds)
   }
 
   @Test("A new node is starting, and programs still read that it is not ready")

@@ -49,9 +49,9 @@ struct RecoveryGuideTests {
     Row("folder is missing", lost: "after the backup", move) { $0.objects = .missing },
     Row("does not answer", "muster doctor") { $0.agent = .silent },
     Row("was interrupted", start) { $0.log = .changing },
-    Row("no node in", lost: "after the backup", "muster restore FILE") { $0.standing = .none },
+    Row("no node in", lost: "after the backup", "muster restore FILE") { $0.nodeState = .none },
     Row("lost its identity", lost: "only this node", move) {
-      $0.standing = .unreadable("x")
+      $0.nodeState = .unreadable("x")
     },
     Row("cannot be examined", "muster doctor") { $0.log = .unknown("x") },
     Row("the log is damaged: x", "muster repair --yes") {
@@ -76,34 +76,34 @@ struct RecoveryGuideTests {
       $0.peers = ["n2"]
     },
     Row("n1 does not run", start) {
-      $0.standing = .worker
+      $0.nodeState = .worker
       $0.log = .unusable("x")
     },
-    Row("of n1 does not run", start) { $0.standing = .turnedAway(keptRevision: nil) },
+    Row("of n1 does not run", start) { $0.nodeState = .turnedAway(keptRevision: nil) },
   ]
 
   static let outside: [Row] = [
     Row("recovered without n1", lost: "3 changes", "muster rejoin") {
       $0.agent = .running
-      $0.standing = .turnedAway(keptRevision: 2)
+      $0.nodeState = .turnedAway(keptRevision: 2)
       $0.revision = 5
     },
     Row("was recovered without", lost: "revision 5", "muster rejoin") {
       $0.agent = .running
-      $0.standing = .turnedAway(keptRevision: nil)
+      $0.nodeState = .turnedAway(keptRevision: nil)
       $0.revision = 5
     },
     Row("no member", "muster leave") {
       $0.agent = .running
-      $0.standing = .departed("x")
+      $0.nodeState = .departed("x")
     },
     Row("reaches no leader", "muster recover") {
       $0.agent = .running
-      $0.standing = .worker
+      $0.nodeState = .worker
     },
     Row("has a leader", nil) {
       $0.agent = .running
-      $0.standing = .worker
+      $0.nodeState = .worker
       $0.reachesLeader = true
     },
     Row("does not have it", "muster recover") { $0.agent = .running },

@@ -16,18 +16,18 @@ struct RecoveryPlanTests {
   }()
 
   private func holds(_ change: (inout NodeInventory) -> Void = { _ in }) -> RecoveryPlan.Response {
-    var holdings = NodeInventory(incarnation: 1)
-    holdings.log = .init(term: 1, index: cluster.lastIndex)
-    holdings.objects = .init(term: 1, index: 50)
-    holdings.revision = 70
-    change(&holdings)
-    return .holds(holdings)
+    var inventory = NodeInventory(incarnation: 1)
+    inventory.log = .init(term: 1, index: cluster.lastIndex)
+    inventory.objects = .init(term: 1, index: 50)
+    inventory.revision = 70
+    change(&inventory)
+    return .holds(inventory)
   }
 
   private func worker(_ change: (inout NodeInventory) -> Void) -> RecoveryPlan.Response {
-    var holdings = NodeInventory(incarnation: 1)
-    change(&holdings)
-    return .holds(holdings)
+    var inventory = NodeInventory(incarnation: 1)
+    change(&inventory)
+    return .holds(inventory)
   }
 
   private func plan(_ others: [UInt64: RecoveryPlan.Response]) throws -> RecoveryPlan {

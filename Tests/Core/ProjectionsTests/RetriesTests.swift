@@ -1,3 +1,4 @@
+import Basics
 import Projections
 import Testing
 
@@ -5,16 +6,16 @@ import Testing
 struct RetriesTests {
   @Test("An error lasts once it comes again after 5 s, and an inconclusive attempt ends that")
   func lasting() {
-    let attempts: [(Retries.Setback, second: Int, lasts: Bool)] = [
+    let attempts: [(Retries.Outcome, second: Int, lasts: Bool)] = [
       (.error, 1, false), (.error, 5, false), (.error, 6, true), (.inconclusive, 7, false),
       (.error, 20, false), (.error, 25, true),
     ]
     var retries = Retries()
-    for (setback, second, lasts) in attempts {
-      retries.note(setback, at: .seconds(second))
+    for (outcome, second, lasts) in attempts {
+      retries.note(outcome, at: Instant.zero + .seconds(second))
       #expect(retries.hasLastingError == lasts, "at second \(second)")
     }
-    #expect(retries.since == .seconds(1))
+    #expect(retries.since == Instant.zero + .seconds(1))
   }
 
   @Test("A pause doubles or follows the length of the outage, within its limits")
@@ -23,7 +24,7 @@ struct RetriesTests {
     var doubling: [Duration] = []
     var tenths: [Duration] = []
     for second in [100, 101, 120, 150, 900] {
-      retries.note(.error, at: .seconds(second))
+      retries.note(.error, at: Instant.zero + .seconds(second))
       doubling.append(retries.pause(.doubling, from: .seconds(1), upTo: .seconds(10)))
       tenths.append(retries.pause(.tenthOfOutage, from: .seconds(1), upTo: .seconds(10)))
     }

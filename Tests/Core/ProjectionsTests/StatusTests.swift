@@ -13,12 +13,12 @@ import Testing
     for member in builder.cluster.nodes where member.id != NodeID(1) {
       let isHealthy = healthy.contains(member.id) || !member.isControlPlane
       sightings[member.id] = ObservedHealth.NodeObservation(
-        ready: isHealthy, contactAge: isHealthy ? 38 : 312_000,
+        ready: isHealthy, contactAge: .milliseconds(isHealthy ? 38 : 312_000),
         index: member.isControlPlane ? builder.cluster.lastIndex - (isHealthy ? 0 : 3) : nil)
     }
     return ObservedHealth(
       observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy, observations: sightings,
-      age: 12)
+      age: .milliseconds(12))
   }
 
   private func report(
@@ -26,7 +26,7 @@ import Testing
     _ basis: StatusReport.Basis = .confirmed
   ) -> StatusReport {
     StatusReport(
-      builder.cluster, now: builder.now.adding(seconds: 125), observedHealth: observedHealth,
+      builder.cluster, now: builder.now + .seconds(125), observedHealth: observedHealth,
       basis: basis)
   }
 
@@ -90,7 +90,9 @@ import Testing
   func two() throws {
     let builder = ClusterBuilder(controlPlane: 2)
     try expect(
-      report(builder, observedHealth(builder, healthy: nodes(1)), .local(sinceLeader: 40)).pretty,
+      report(
+        builder, observedHealth(builder, healthy: nodes(1)), .local(sinceLeader: .milliseconds(40))
+      ).pretty,
       matches: "microk8s/status-two.txt")
   }
 
@@ -102,8 +104,11 @@ import Testing
       matches: "microk8s/status-single.txt")
     let three = ClusterBuilder(controlPlane: 3)
     try expect(
-      report(three, observedHealth(three, healthy: [], hasLeader: false), .local(sinceLeader: 9000))
-        .pretty, matches: "microk8s/status-leaderless.txt")
+      report(
+        three, observedHealth(three, healthy: [], hasLeader: false),
+        .local(sinceLeader: .milliseconds(9000))
+      )
+      .pretty, matches: "microk8s/status-leaderless.txt")
   }
 
   @Test("Status while a voter leaves, and of a replayed state")
@@ -130,7 +135,7 @@ import Testing
     builder.suspect(3)
     func sentences(_ observedHealth: ObservedHealth?) -> [String] {
       StatusReport(
-        builder.cluster, now: builder.now.adding(seconds: 192), observedHealth: observedHealth,
+        builder.cluster, now: builder.now + .seconds(192), observedHealth: observedHealth,
         basis: .confirmed,
         suspicions: [NodeID(3): Suspicion(index: index + 1, by: "n1")]
       ).problems.map(\.sentence)
@@ -145,7 +150,7 @@ import Testing
         == [recorded + " · observed by n1: in contact again, and counts once contact is stable"])
     #expect(sentences(observedHealth(builder, healthy: nodes(1), hasLeader: false)) == [recorded])
     var behind = observedHealth(builder, healthy: nodes(1, 2, 3))
-    behind.observations[NodeID(4)] = .init(ready: true, contactAge: 5, index: index)
+    behind.observations[NodeID(4)] = .init(ready: true, contactAge: .milliseconds(5), index: index)
     for (reason, words) in [
       (.disk, "its disk takes no writes"), (nil, "it does not count yet"),
     ] as [(UnhealthyReason?, String)] {
@@ -191,7 +196,7 @@ import Testing
     let builder = ClusterBuilder(controlPlane: 1)
     func text(behind seconds: Int64) -> String {
       StatusReport(
-        builder.cluster, now: builder.now.adding(seconds: -seconds),
+        builder.cluster, now: builder.now - .seconds(seconds),
         observedHealth: observedHealth(builder, healthy: nodes(1)), basis: .confirmed
       ).pretty
     }
@@ -222,7 +227,7 @@ import Testing
       joint: false, settle: false)
     builder.append(.nodeLeft(NodeLeft(node: NodeID(4))))
     let seen = NodeTable(
-      builder.cluster, now: builder.now.adding(seconds: 90),
+      builder.cluster, now: builder.now + .seconds(90),
       observedHealth: observedHealth(builder, healthy: nodes(1, 2)))
     try expect(seen.table().render(), matches: "microk8s/nodes.txt")
     try expect(seen.table(wide: true).render(), matches: "microk8s/nodes-wide.txt")
@@ -236,24 +241,24 @@ import Testing
   @Test("An outage is one line: how many voters are in contact, and since when")
   func outage() {
     let builder = ClusterBuilder(controlPlane: 3)
-    let now = builder.now.adding(seconds: 125)
+    let now = builder.now + .seconds(125)
     func line(_ linked: Set<NodeID>, _ health: ObservedHealth?, _ basis: StatusReport.Basis)
       -> String?
     {
       report(builder, health, basis).outage(linked: linked, now: now)
     }
     let lost = observedHealth(builder, healthy: [], hasLeader: false)
-    let begin = now.adding(seconds: -300).rfc3339.dropFirst(11).prefix(5)
+    let begin = (now - .seconds(300)).rfc3339.dropFirst(11).prefix(5)
     #expect(
-      line([], lost, .local(sinceLeader: 300_000))
+      line([], lost, .local(sinceLeader: .milliseconds(300_000)))
         == "QUORUM LOST: 1 of 3 voters in contact, since \(begin)Z (5m)")
     #expect(
-      line(nodes(3), lost, .local(sinceLeader: 1000))?
+      line(nodes(3), lost, .local(sinceLeader: .milliseconds(1000)))?
         .hasPrefix("NO LEADER: 2 of 3 voters in contact, since ") == true)
     #expect(line([], lost, .local(sinceLeader: nil)) == "QUORUM LOST: 1 of 3 voters in contact")
     #expect(
-      line([], lost, .local(sinceLeader: 86_400_000))?
-        .contains("since \(now.adding(seconds: -86_400).rfc3339.prefix(16))Z (24h)") == true)
+      line([], lost, .local(sinceLeader: .milliseconds(86_400_000)))?
+        .contains("since \((now - .seconds(86_400)).rfc3339.prefix(16))Z (24h)") == true)
     // The leader cannot commit, because the others cannot write.
     #expect(
       line(nodes(2, 3), observedHealth(builder, healthy: nodes(1)), .confirmed)

@@ -88,8 +88,8 @@ import Testing
       cluster.setup.volumes.apply(.backupEnded(outcome), at: 9)
     }
     func shares() -> [Int] {
-      let terms = BackupJobContext(for: ["a", "b"], round: 9, in: cluster, at: hour(1))
-      return ["a", "b"].map { terms.dueShares(of: $0).count }
+      let context = BackupJobContext(for: ["a", "b"], round: 9, in: cluster, at: hour(1))
+      return ["a", "b"].map { context.dueShares(of: $0).count }
     }
     let problem = VolumeTransfer.naming("a", in: "n1 did not get it (restic: it is damaged)")
     let placement = VolumePlacement(

@@ -14,15 +14,15 @@ import Testing
       (63_072_000_000, "2y"), (63_158_400_000, "2y1d"), (252_288_000_000, "8y"),
     ] as [(Int64, String)])
   func ages(milliseconds: Int64, text: String) {
-    #expect(Age(milliseconds: milliseconds).description == text)
+    #expect(Age(.milliseconds(milliseconds)).description == text)
   }
 
   @Test("Contact ages below a second are in milliseconds")
   func precise() {
-    #expect(Age(milliseconds: 38).precise == "38ms")
-    #expect(Age(milliseconds: 1000).precise == "1s")
-    #expect(Age(milliseconds: -1).precise == "0ms")
-    #expect(Age(milliseconds: .max).description.hasSuffix("y"))
+    #expect(Age(.milliseconds(38)).precise == "38ms")
+    #expect(Age(.milliseconds(1000)).precise == "1s")
+    #expect(Age(.milliseconds(-1)).precise == "0ms")
+    #expect(Age(.milliseconds(Int64.max)).description.hasSuffix("y"))
   }
 
   @Test("Columns are as wide as their cells, and lines have no trailing spaces")
@@ -35,7 +35,7 @@ import Testing
   @Test("The token list shows how each token can still be used")
   func tokens() throws {
     var builder = ClusterBuilder()
-    let soon = builder.now.adding(seconds: 60)
+    let soon = builder.now + .seconds(60)
     for (id, uses, expires) in [(1, 1, nil), (2, 2, soon), (3, 0, soon)]
       as [(UInt64, UInt32, Timestamp?)]
     {

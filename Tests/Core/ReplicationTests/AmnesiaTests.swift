@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Raft
 import Replication
@@ -18,7 +19,7 @@ struct AmnesiaTests {
       bench.ask(0, .issueToken(bench.token(number, uses: 1)))
     }
     bench.settle()
-    for _ in 0..<12 { bench.advance(100_000_000) }
+    for _ in 0..<12 { bench.advance(.milliseconds(100)) }
     bench.disks[2].install(old)
     bench.restart(2, boot: boot)
     return bench
@@ -29,7 +30,7 @@ struct AmnesiaTests {
     let bench = restoredThirdVoter()
     // The leader is gone for good. The other two must not elect one.
     bench.link(1, 2)
-    for _ in 0..<100 { bench.advance(100_000_000, among: [1, 2]) }
+    for _ in 0..<100 { bench.advance(.milliseconds(100), among: [1, 2]) }
     #expect(!bench.replicas[1].isLeader && !bench.replicas[2].isLeader)
     #expect(bench.abstains(2))
   }
@@ -38,19 +39,21 @@ struct AmnesiaTests {
   func shortLivedLeader() {
     let bench = restoredThirdVoter()
     bench.link(1, 2)
-    for _ in 0..<200 { bench.advance(100_000_000, among: [1, 2]) }
+    for _ in 0..<200 { bench.advance(.milliseconds(100), among: [1, 2]) }
     bench.give(2, .acceptLoss)
     for _ in 0..<400 where !bench.replicas[1].isLeader {
-      bench.now += 50_000_000
+      bench.now += .milliseconds(50)
       for position in 1...2 { bench.give(position, .tick) }
       for position in 1...2 { bench.sync(position) }
       bench.deliver(among: [1, 2])
     }
     #expect(bench.replicas[1].isLeader)
-    for _ in 0..<200 where bench.replicas[1].isLeader { bench.advance(100_000_000, among: [1]) }
+    for _ in 0..<200 where bench.replicas[1].isLeader {
+      bench.advance(.milliseconds(100), among: [1])
+    }
     #expect(!bench.replicas[1].isLeader)
     bench.frames = []
-    for _ in 0..<300 { bench.advance(100_000_000, among: [1, 2]) }
+    for _ in 0..<300 { bench.advance(.milliseconds(100), among: [1, 2]) }
     #expect(bench.replicas[1].isLeader && !bench.abstains(2))
   }
 
@@ -70,14 +73,14 @@ struct AmnesiaTests {
     bench.link(1, 2)
     bench.settle()
     #expect(bench.abstains(2))
-    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(100_000_000) }
-    for _ in 0..<5 { bench.advance(100_000_000) }
+    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(.milliseconds(100)) }
+    for _ in 0..<5 { bench.advance(.milliseconds(100)) }
     #expect(bench.hasRefetched[2] && !bench.abstains(2))
     #expect(bench.replicas[2].raft.lastIndex == bench.replicas[0].raft.lastIndex)
     #expect(bench.count(.replicaLost) == 1 && bench.count(.replicaRefetched) == 1)
     #expect(bench.replicas[0].cluster.nodes.allSatisfy { $0.replicaLostSince == nil })
     // Now the cluster can do without the leader.
-    for _ in 0..<100 { bench.advance(100_000_000, among: [1, 2]) }
+    for _ in 0..<100 { bench.advance(.milliseconds(100), among: [1, 2]) }
     #expect(bench.replicas[1].isLeader || bench.replicas[2].isLeader)
   }
 
@@ -109,7 +112,7 @@ struct AmnesiaTests {
     // Its disk is restored, and only one peer can tell.
     bench.restart(2, boot: 3)
     bench.link(0, 2)
-    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(100_000_000) }
+    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(.milliseconds(100)) }
     #expect(bench.hasRefetched[2] && bench.knownBoots[2] == 50)
     // The other peer reports the same start later.
     bench.link(1, 2)
@@ -129,7 +132,7 @@ struct AmnesiaTests {
     #expect(bench.abstains(2))
     bench.ask(0, .issueToken(bench.token(9, uses: 1)))
     bench.settle()
-    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(100_000_000) }
+    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(.milliseconds(100)) }
     #expect(bench.hasRefetched[2])
   }
 
@@ -146,7 +149,7 @@ struct AmnesiaTests {
     bench.restart(2)
     bench.link(0, 2)
     bench.link(1, 2)
-    for _ in 0..<20 where isLost() { bench.advance(100_000_000) }
+    for _ in 0..<20 where isLost() { bench.advance(.milliseconds(100)) }
     #expect(!isLost() && !bench.abstains(2))
   }
 
@@ -154,7 +157,7 @@ struct AmnesiaTests {
   func recordsSurviveRestart() {
     let bench = restoredThirdVoter()
     #expect(bench.peerRecords[1].contains { $0.node == NodeID(3) && $0.nonce != 0 })
-    for _ in 0..<110 { bench.advance(100_000_000, among: [0, 1]) }
+    for _ in 0..<110 { bench.advance(.milliseconds(100), among: [0, 1]) }
     bench.restart(1)
     bench.link(1, 2)
     bench.settle(among: [1, 2])
@@ -177,7 +180,7 @@ struct AmnesiaTests {
       node: bench.ids[2], term: bench.replicas[2].raft.term,
       acknowledged: bench.replicas[2].raft.lastIndex + 1)
     bench.give(2, .frame(from: bench.ids[1], .peerRecord(lost)))
-    bench.advance(100_000_000, among: [0, 2])
+    bench.advance(.milliseconds(100), among: [0, 2])
     let before = bench.replicas[0].raft.progress(of: 3)
     #expect(before?.abstains == true)
     for sent in late { bench.give(0, .frame(from: sent.from, sent.frame)) }
@@ -185,8 +188,8 @@ struct AmnesiaTests {
     // After a restart its messages count again.
     bench.restart(2)
     bench.link(0, 2)
-    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(100_000_000) }
-    bench.advance(100_000_000)
+    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(.milliseconds(100)) }
+    bench.advance(.milliseconds(100))
     #expect(!bench.abstains(2))
     #expect(bench.replicas[0].raft.progress(of: 3)?.abstains == false)
   }
@@ -196,16 +199,16 @@ struct AmnesiaTests {
     let bench = restoredThirdVoter()
     bench.link(0, 2)
     bench.settle()
-    bench.advance(100_000_000)
+    bench.advance(.milliseconds(100))
     #expect(bench.abstains(2))
     // The other voter is out of contact. The leader reaches two of three, but one of them abstains.
-    for _ in 0..<10 { bench.advance(100_000_000, among: [0, 2]) }
+    for _ in 0..<10 { bench.advance(.milliseconds(100), among: [0, 2]) }
     #expect(bench.abstains(2) && bench.replicas[0].isLeader)
     let early = bench.ask(0, .leave(bench.ids[1]))
     bench.settle()
     #expect(bench.refusalCode(early) == "quorum-loss")
     let leave = bench.ask(0, .leave(bench.ids[1]))
-    for _ in 0..<5 { bench.advance(200_000_000) }
+    for _ in 0..<5 { bench.advance(.milliseconds(200)) }
     #expect(bench.isCommitted(leave))
     #expect(bench.replicas[0].cluster.voters == [bench.ids[0]])
   }
@@ -222,8 +225,8 @@ struct AmnesiaTests {
     #expect(bench.abstains(2) && bench.replicas[2].raft.lastIndex == last)
     bench.link(0, 2)
     bench.link(1, 2)
-    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(100_000_000) }
-    for _ in 0..<5 { bench.advance(100_000_000) }
+    for _ in 0..<100 where !bench.hasRefetched[2] { bench.advance(.milliseconds(100)) }
+    for _ in 0..<5 { bench.advance(.milliseconds(100)) }
     #expect(bench.hasRefetched[2] && bench.peerRecords[2].allSatisfy { $0.node != bench.ids[2] })
     bench.restart(2, boot: 10)
     #expect(!bench.abstains(2))
@@ -253,12 +256,12 @@ struct AmnesiaTests {
         if case .peerRecord(let record) = sent.frame { record.isContested } else { false }
       })
     // Only a restart ends this, and until then no deadline is due.
-    for _ in 0..<100 { bench.advance(100_000_000) }
+    for _ in 0..<100 { bench.advance(.milliseconds(100)) }
     #expect(bench.abstains(2))
     #expect(bench.replicas[2].raft.leader != nil && bench.replicas[2].deadline > bench.now)
     bench.restart(2, boot: first.boot + 2)
     bench.link(0, 2)
-    for _ in 0..<100 { bench.advance(100_000_000) }
+    for _ in 0..<100 { bench.advance(.milliseconds(100)) }
     #expect(!bench.abstains(2))
   }
 
@@ -267,13 +270,13 @@ struct AmnesiaTests {
     let bench = TestBench(3)
     bench.restart(2, lostUpTo: bench.replicas[2].raft.lastIndex)
     bench.link(0, 2)
-    for _ in 0..<9 where bench.count(.replicaLost) == 0 { bench.advance(100_000_000) }
+    for _ in 0..<9 where bench.count(.replicaLost) == 0 { bench.advance(.milliseconds(100)) }
     #expect(bench.count(.replicaLost) == 1 && bench.abstains(2))
     for position in 0..<3 { bench.give(position, .disk(full: true)) }
-    for _ in 0..<200 { bench.advance(100_000_000) }
+    for _ in 0..<200 { bench.advance(.milliseconds(100)) }
     #expect(!bench.abstains(2) && bench.count(.replicaRefetched) == 0)
     for position in 0..<3 { bench.give(position, .disk(full: false)) }
-    for _ in 0..<100 { bench.advance(100_000_000) }
+    for _ in 0..<100 { bench.advance(.milliseconds(100)) }
     #expect(bench.count(.replicaRefetched) == 1)
   }
 
@@ -283,11 +286,11 @@ struct AmnesiaTests {
     bench.link(0, 2)
     bench.ask(0, .issueToken(bench.token(9, uses: 1)))
     bench.settle()
-    for _ in 0..<12 { bench.advance(100_000_000) }
+    for _ in 0..<12 { bench.advance(.milliseconds(100)) }
     bench.restart(2)
     bench.link(0, 2)
     bench.link(1, 2)
-    for _ in 0..<12 { bench.advance(100_000_000) }
+    for _ in 0..<12 { bench.advance(.milliseconds(100)) }
     #expect(!bench.abstains(2))
     #expect(bench.count(.replicaLost) == 0)
   }

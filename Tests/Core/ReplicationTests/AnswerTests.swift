@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Raft
 import Replication
@@ -67,8 +68,8 @@ import Testing
   @Test("A read waits until a quorum has confirmed the leader, also on a follower")
   func readWaitsForConfirmation() {
     let bench = TestBench(3)
-    bench.give(0, .read(1001, deadline: bench.now + 5_000_000_000))
-    bench.give(1, .read(1002, deadline: bench.now + 5_000_000_000))
+    bench.give(0, .read(1001, deadline: bench.now + .seconds(5)))
+    bench.give(1, .read(1002, deadline: bench.now + .seconds(5)))
     bench.settle(among: [0])
     #expect(bench.reads.isEmpty)
     bench.settle(among: [0, 1])
@@ -88,14 +89,14 @@ import Testing
         return true
       }
     }
-    bench.give(1, .read(1001, deadline: bench.now + 60_000_000_000))
+    bench.give(1, .read(1001, deadline: bench.now + .seconds(60)))
     keep { if case .readIndex = $0 { true } else { false } }
     bench.deliver(among: [0, 1])
     bench.settle(among: [0, 2])
     keep { if case .readIndexResponse = $0 { true } else { false } }
     bench.deliver(among: [0, 1])
     #expect(bench.reads.isEmpty)
-    for _ in 0..<4 { bench.advance(200_000_000) }
+    for _ in 0..<4 { bench.advance(.milliseconds(200)) }
     #expect(bench.reads == [1001: true])
     #expect(bench.replicas[1].cluster.node(NodeID(7)) != nil)
   }
@@ -103,8 +104,8 @@ import Testing
   @Test("A read that cannot be confirmed is answered at its deadline")
   func readExpires() {
     let bench = TestBench(3)
-    bench.give(0, .read(1001, deadline: bench.now + 100_000_000))
-    bench.advance(100_000_000, among: [0])
+    bench.give(0, .read(1001, deadline: bench.now + .milliseconds(100)))
+    bench.advance(.milliseconds(100), among: [0])
     #expect(bench.reads == [1001: false])
   }
 
@@ -141,7 +142,7 @@ import Testing
     let again = bench.ask(0, .leave(NodeID(3)), id: id)
     #expect(bench.answers.isEmpty == false)
     #expect(bench.answers[first] == nil && bench.answers[again] == nil)
-    for _ in 0..<10 { bench.advance(200_000_000) }
+    for _ in 0..<10 { bench.advance(.milliseconds(200)) }
     #expect(bench.isCommitted(first))
     #expect(bench.answers[again] == bench.answers[first])
     #expect(bench.count(.nodeLeft) == 1)

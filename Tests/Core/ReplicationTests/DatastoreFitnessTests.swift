@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Projections
 import Schema
@@ -8,8 +9,6 @@ import Testing
 
 @Suite("A member is fit while it makes writes durable")
 struct DatastoreFitnessTests {
-  private static let second: UInt64 = 1_000_000_000
-
   /// Returns three voters, of which the first leads, some seconds after these reports.
   private func cluster(
     _ conditions: [DatastoreProgress.Condition], seconds: Int, firstIsRepeated: Bool = false
@@ -26,7 +25,7 @@ struct DatastoreFitnessTests {
       progress.isRepeated = firstIsRepeated && position == 0
       bench.give(position, .datastore(progress))
     }
-    for _ in 0..<5 * seconds { bench.advance(200_000_000) }
+    for _ in 0..<5 * seconds { bench.advance(.milliseconds(200)) }
     return bench
   }
 
@@ -45,18 +44,18 @@ struct DatastoreFitnessTests {
 
   /// Returns a watch after writes of so many seconds each, and the time then. Three jobs share each
   /// write.
-  private func watch(after writes: [UInt64]) -> (AppendWatch, UInt64) {
+  private func watch(after writes: [UInt64]) -> (AppendWatch, Instant) {
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: [])
     var watch = AppendWatch()
-    var now = Self.second
+    var now = Instant.zero + .seconds(1)
     for seconds in writes {
       for mustSync in [false, true, true] {
         let job = AppendJob(
           entries: [], hardState: nil, snapshot: nil, mustSync: mustSync, released: [], ack: ack)
         watch.handedOut(job, at: now)
       }
-      now += seconds * Self.second
+      now += .seconds(seconds)
       for _ in 0..<3 { watch.finishedOldest(at: now) }
     }
     return (watch, now)
@@ -71,7 +70,7 @@ struct DatastoreFitnessTests {
   func slowWrites(writes: [UInt64], isTooSlow: Bool) {
     let (watch, now) = watch(after: writes)
     #expect(watch.isTooSlow(at: now) == isTooSlow)
-    #expect(!watch.isTooSlow(at: now + 60 * Self.second))
+    #expect(!watch.isTooSlow(at: now + .seconds(60)))
   }
 
   @Test("If all disks are slow, the leader stays and the quorum holds")

@@ -62,7 +62,7 @@ import Testing
       let last = UInt64(sent.entries.count)
       let disk = SimulatedDisk()
       let clock = ClockReading(
-        monotonic: 1_000_000_000, wall: Timestamp(milliseconds: TestBench.start))
+        monotonic: Instant.zero + .seconds(1), wall: Timestamp(milliseconds: TestBench.start))
       var replica = Replica(
         options: .init(node: NodeID(id), name: "n", raft: .init(id: id, seed: 1)),
         cluster: Cluster(), hardState: HardState(), log: disk, at: clock)

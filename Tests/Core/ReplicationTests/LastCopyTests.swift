@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Raft
 import Replication
@@ -28,11 +29,11 @@ import Testing
   }
 
   private func run(_ bench: TestBench, seconds: Int) {
-    for _ in 0..<5 * seconds { bench.advance(200_000_000) }
+    for _ in 0..<5 * seconds { bench.advance(.milliseconds(200)) }
   }
 
   private func ask(_ bench: TestBench, _ command: Command, for seconds: Int = 11) -> Caller {
-    let caller = bench.ask(0, command, wait: 60_000_000_000, reason: "a test")
+    let caller = bench.ask(0, command, wait: .seconds(60), reason: "a test")
     run(bench, seconds: seconds)
     return caller
   }
@@ -100,9 +101,9 @@ import Testing
     for (second, isSafe) in [(Self.fit, true), (Self.unfit, false), (.ended, false)] {
       let bench = cluster(Self.fit, second, Self.fit)
       let join = Command.Join(node: TestBench.record(4), secret: bench.secret, replaces: "n3")
-      for _ in 0..<160 { bench.advance(200_000_000, among: [0, 1]) }
-      let caller = bench.ask(0, .join(join), wait: 60_000_000_000)
-      for _ in 0..<55 { bench.advance(200_000_000, among: [0, 1]) }
+      for _ in 0..<160 { bench.advance(.milliseconds(200), among: [0, 1]) }
+      let caller = bench.ask(0, .join(join), wait: .seconds(60))
+      for _ in 0..<55 { bench.advance(.milliseconds(200), among: [0, 1]) }
       #expect(bench.count(.nodeReplaced) == (isSafe ? 1 : 0))
       #expect(bench.refusalCode(caller) == (isSafe ? nil : "quorum-loss"))
     }

@@ -32,12 +32,12 @@ import Testing
     var signs = LastContacts(at: .zero)
     var found = Set<NodeID>()
     if isReachable { signs.reachable = Set(members.map(\.id)) }
-    for now in (0..<30).map({ Duration.seconds($0) }) {
+    for now in (0..<30).map({ Instant.zero + .seconds($0) }) {
       for id in members.map(\.id) where !silent.contains(id.rawValue) || now == .zero {
         signs.hear(id, at: now)
       }
       let suspects = watch.suspects(among: members.map(\.id), FailoverState(), signs, at: now)
-      let answers = Dictionary((1...witnesses).map { (NodeID($0), [NodeID: Duration]()) }) { $1 }
+      let answers = Dictionary((1...witnesses).map { (NodeID($0), [NodeID: Instant]()) }) { $1 }
       found.formUnion(
         watch.judge(suspects, answers, &signs, in: cluster, unready: [], from: now, to: now))
     }
@@ -58,16 +58,17 @@ import Testing
     let node = NodeID(5)
     var signs = LastContacts(at: .zero)
     /// Returns the seconds of silence until it is missing. Then it is heard again.
-    func patience(from start: Int) -> Int? {
+    func secondsUntilMissing(from start: Int) -> Int? {
       let seconds = (1...8).first { silence in
-        let now = Duration.seconds(start + silence)
-        signs.missing.miss(node, since: .seconds(start + 1), silence: .seconds(silence), at: now)
+        let now = Instant.zero + .seconds(start + silence)
+        signs.missing.miss(
+          node, since: Instant.zero + .seconds(start + 1), silence: .seconds(silence), at: now)
         return signs.missing.all(at: now) == [node]
       }
-      signs.hear(node, at: .seconds(start + 8))
-      #expect(signs.missing.all(at: .seconds(start + 8)).isEmpty)
+      signs.hear(node, at: Instant.zero + .seconds(start + 8))
+      #expect(signs.missing.all(at: Instant.zero + .seconds(start + 8)).isEmpty)
       return seconds
     }
-    #expect([0, 60, 120, 180, 800].map(patience) == [2, 4, 8, nil, 2])
+    #expect([0, 60, 120, 180, 800].map(secondsUntilMissing) == [2, 4, 8, nil, 2])
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Raft
 import Replication
@@ -17,7 +18,7 @@ import Testing
     let bench = TestBench()
     bench.wallClocks[0] -= 3_600_000
     bench.restart(0)
-    bench.advance(1_000_000_000)
+    bench.advance(.seconds(1))
     #expect(bench.halted == [nil])
     let times = bench.events[0].map(\.envelope.time)
     #expect(times == times.sorted())
@@ -39,7 +40,7 @@ import Testing
   func deadlines() {
     let bench = TestBench()
     bench.restart(0)
-    bench.now += 500_000_000
+    bench.now += .milliseconds(500)
     bench.give(0, .tick)
     bench.give(0, .campaign)
     for _ in 0..<3 where !bench.replicas[0].isLeader { bench.sync(0) }
@@ -59,7 +60,7 @@ import Testing
     }
     let callers = bench.askAtOnce(0, joins)
     bench.settle()
-    bench.advance(200_000_000)
+    bench.advance(.milliseconds(200))
     #expect(callers.allSatisfy(bench.isCommitted))
     #expect(bench.halted == [nil])
     let configuration = bench.replicas[0].raft.configuration
@@ -77,7 +78,7 @@ import Testing
     let early = bench.ask(0, removal)
     bench.settle()
     #expect(bench.refusalCode(early) == "node-alive")
-    bench.advance(31_000_000_000)
+    bench.advance(.seconds(31))
     let late = bench.ask(0, removal)
     bench.settle()
     #expect(bench.isCommitted(late))
@@ -88,10 +89,10 @@ import Testing
     let bench = TestBench(3)
     bench.ask(0, bench.join(7))
     bench.settle()
-    for _ in 0..<3 { bench.advance(200_000_000) }
+    for _ in 0..<3 { bench.advance(.milliseconds(200)) }
     let before = bench.replicas[2].cluster
     bench.restart(2)
-    for _ in 0..<3 { bench.advance(200_000_000) }
+    for _ in 0..<3 { bench.advance(.milliseconds(200)) }
     #expect(bench.replicas[2].cluster == before)
     #expect(before == bench.replicas[0].cluster)
   }
@@ -132,7 +133,7 @@ import Testing
     let bench = TestBench(3)
     bench.give(0, .handOver)
     bench.settle()
-    bench.advance(200_000_000)
+    bench.advance(.milliseconds(200))
     #expect(!bench.replicas[0].isLeader)
     #expect(bench.replicas[1].isLeader || bench.replicas[2].isLeader)
   }
@@ -146,7 +147,7 @@ import Testing
     where bench.replicas[0].raft.configuration.voters != [1]
       || bench.replicas[0].raft.configuration.isJoint
     {
-      bench.now += 20_000_000
+      bench.now += .milliseconds(20)
       bench.give(0, .tick)
       bench.sync(0)
       bench.deliver(among: [0, 1, 2])
@@ -167,7 +168,7 @@ import Testing
     #expect(restarted.configuration.isJoint)
     #expect(restarted.lastIndex < bench.replicas[1].raft.lastIndex)
     // The third node has left and is switched off.
-    for _ in 0..<20 { bench.advance(500_000_000, among: [0, 1]) }
+    for _ in 0..<20 { bench.advance(.milliseconds(500), among: [0, 1]) }
     #expect(bench.replicas[0].isLeader)
   }
 }

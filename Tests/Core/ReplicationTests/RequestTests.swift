@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Raft
 import Replication
@@ -36,12 +37,12 @@ import Testing
   @Test("At the deadline the outcome is unknown, and the reason says what was pending")
   func deadline() {
     let bench = TestBench(3)
-    let here = bench.ask(0, bench.join(7), wait: 100_000_000)
-    let there = bench.ask(1, bench.join(8), wait: 100_000_000)
+    let here = bench.ask(0, bench.join(7), wait: .milliseconds(100))
+    let there = bench.ask(1, bench.join(8), wait: .milliseconds(100))
     bench.restart(2)
-    let nowhere = bench.ask(2, bench.join(9), wait: 100_000_000)
+    let nowhere = bench.ask(2, bench.join(9), wait: .milliseconds(100))
     bench.frames = []
-    bench.now += 100_000_000
+    bench.now += .milliseconds(100)
     for position in 0..<3 { bench.give(position, .tick) }
     #expect(reason(bench, here)?.contains("committed") == true)
     #expect(reason(bench, there)?.contains("n1") == true)
@@ -60,7 +61,7 @@ import Testing
     bench.settle()
     #expect(bench.answers[caller] == nil)
     bench.give(1, .linkClosed(NodeID(1)))
-    for _ in 0..<6 { bench.advance(50_000_000) }
+    for _ in 0..<6 { bench.advance(.milliseconds(50)) }
     #expect(bench.isCommitted(caller))
     #expect(bench.count(.nodeJoined) == 3)
   }
@@ -68,15 +69,15 @@ import Testing
   @Test("A leader that loses leadership still answers its callers")
   func lostLeadership() {
     let bench = TestBench(3)
-    let caller = bench.ask(0, bench.join(7), wait: 60_000_000_000)
+    let caller = bench.ask(0, bench.join(7), wait: .seconds(60))
     bench.frames = []
     // The others elect a new leader, and the old one learns of it.
     for _ in 0..<12 {
-      bench.advance(500_000_000, among: [1, 2])
+      bench.advance(.milliseconds(500), among: [1, 2])
       bench.frames.removeAll { $0.from == NodeID(1) || $0.to == NodeID(1) }
     }
     #expect(bench.replicas[1].isLeader || bench.replicas[2].isLeader)
-    for _ in 0..<4 { bench.advance(200_000_000) }
+    for _ in 0..<4 { bench.advance(.milliseconds(200)) }
     #expect(!bench.replicas[0].isLeader)
     #expect(bench.isCommitted(caller))
     #expect(bench.count(.nodeJoined) == 3)
@@ -90,7 +91,7 @@ import Testing
     bench.frames = []
     bench.restart(1)
     bench.settle()
-    bench.advance(200_000_000)
+    bench.advance(.milliseconds(200))
     bench.frames = forwarded
     let caller = bench.ask(1, bench.join(8))
     // Only the request from before the restart reaches the leader.
@@ -140,7 +141,7 @@ import Testing
       var greeting = bench.greetings[position]
       greeting.format = UInt32(format)
       bench.give(0, .greeted(bench.ids[position], greeting))
-      bench.advance(100_000_000)
+      bench.advance(.milliseconds(100))
     }
     #expect(refusal()?.contains("n2 and n3 do not") == true)
     restart(1, format: EventType.newestFormat)
@@ -156,7 +157,7 @@ import Testing
   func forecast() throws {
     let bench = TestBench(3)
     for _ in 0..<200 where !bench.replicas[1].isLeader && !bench.replicas[2].isLeader {
-      bench.advance(50_000_000, among: [1, 2])
+      bench.advance(.milliseconds(50), among: [1, 2])
     }
     let leader = try #require([1, 2].first { bench.replicas[$0].isLeader })
     let join = Command.join(
@@ -171,10 +172,10 @@ import Testing
     let early = bench.ask(leader, join)
     bench.settle(among: [1, 2])
     #expect(bench.refusalCode(early) == "node-alive")
-    for _ in 0..<70 { bench.advance(500_000_000, among: [1, 2]) }
+    for _ in 0..<70 { bench.advance(.milliseconds(500), among: [1, 2]) }
     #expect((try? foretold(leader)?.get()) != nil)
     let late = bench.ask(leader, join)
-    for _ in 0..<10 { bench.advance(100_000_000, among: [1, 2]) }
+    for _ in 0..<10 { bench.advance(.milliseconds(100), among: [1, 2]) }
     #expect(bench.isCommitted(late))
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Replication
 import Simulator
@@ -18,7 +19,7 @@ import Testing
     let record = TestBench.record(2)
     bench.ask(0, .join(.init(node: record, secret: bench.secret)))
     bench.settle()
-    for _ in 0..<8 { bench.advance(200_000_000) }
+    for _ in 0..<8 { bench.advance(.milliseconds(200)) }
     #expect(bench.replicas[0].cluster.node(record.id)?.datastoreRole != nil)
   }
 
@@ -26,10 +27,10 @@ import Testing
   func suspectedInTime() {
     let bench = TestBench(3)
     let start = bench.now
-    while bench.count(.nodeSuspected) == 0, bench.now < start + 60 * second {
-      bench.advance(200_000_000, among: [0, 1])
+    while bench.count(.nodeSuspected) == 0, bench.now < start + .seconds(60) {
+      bench.advance(.milliseconds(200), among: [0, 1])
     }
-    #expect(bench.now >= start + 9 * second && bench.now <= start + 11 * second)
+    #expect(bench.now >= start + .seconds(9) && bench.now <= start + .seconds(11))
   }
 
   @Test("A node that reached the limit of suspicions still recovers, under any leader")
@@ -39,21 +40,21 @@ import Testing
     func advance(among nodes: Set<Int>, until isSuspected: Bool) -> Bool {
       let start = bench.now
       while bench.replicas[0].cluster.node(flapping)?.isSuspected != isSuspected {
-        guard bench.now < start + 60 * second else { return false }
-        bench.advance(200_000_000, among: nodes)
+        guard bench.now < start + .seconds(60) else { return false }
+        bench.advance(.milliseconds(200), among: nodes)
       }
       return true
     }
     // Leadership moves back and forth, and the last leader starts with a suspected node.
     #expect(advance(among: [0, 1], until: true))
-    while !bench.replicas[1].isLeader { bench.advance(200_000_000, among: [1, 2]) }
+    while !bench.replicas[1].isLeader { bench.advance(.milliseconds(200), among: [1, 2]) }
     for _ in 0..<4 {
       #expect(advance(among: [0, 1], until: true))
       #expect(advance(among: [0, 1, 2], until: false))
     }
     // The hourly limit of suspicions is reached.
     #expect(!advance(among: [0, 1], until: true))
-    bench.advance(3600 * second, among: [0, 1])
+    bench.advance(.seconds(3600), among: [0, 1])
     #expect(advance(among: [0, 1], until: true))
     #expect(advance(among: [0, 1, 2], until: false))
   }
@@ -62,29 +63,29 @@ import Testing
   func recovery() throws {
     let bench = TestBench(3)
     /// Returns how long it takes until the first node has applied the suspicion or recovery.
-    func time(_ position: Int, among nodes: Set<Int>, until isSuspected: Bool) -> UInt64 {
+    func time(_ position: Int, among nodes: Set<Int>, until isSuspected: Bool) -> Duration {
       let start = bench.now
       while bench.replicas[0].cluster.node(bench.ids[position])?.isSuspected != isSuspected,
-        bench.now < start + 60 * second
+        bench.now < start + .seconds(60)
       {
-        bench.advance(200_000_000, among: nodes)
+        bench.advance(.milliseconds(200), among: nodes)
       }
       return bench.now - start
     }
     func handOver(_ from: Int, _ to: Int) throws {
       // Until the third node is out of contact.
-      for _ in 0..<8 { bench.advance(200_000_000, among: [from, to]) }
+      for _ in 0..<8 { bench.advance(.milliseconds(200), among: [from, to]) }
       bench.give(from, .handOver)
       bench.settle(among: [from, to])
       try #require(bench.replicas[to].isLeader)
     }
-    #expect(time(2, among: [0, 1], until: true) < 11 * second)
+    #expect(time(2, among: [0, 1], until: true) < .seconds(11))
     try handOver(0, 2)
-    #expect(time(2, among: [0, 2], until: false) <= second)
-    #expect(time(1, among: [0, 2], until: true) < 11 * second)
+    #expect(time(2, among: [0, 2], until: false) <= .seconds(1))
+    #expect(time(1, among: [0, 2], until: true) < .seconds(11))
     try handOver(2, 0)
     let recovery = time(1, among: [0, 1, 2], until: false)
-    #expect(recovery >= 9 * second && recovery <= 11 * second)
+    #expect(recovery >= .seconds(9) && recovery <= .seconds(11))
   }
 
   @Test("Contacts from an earlier term as leader do not make a node count as dead")
@@ -96,7 +97,7 @@ import Testing
     bench.give(0, .handOver)
     bench.settle()
     try #require(bench.replicas[1].isLeader)
-    for _ in 0..<200 { bench.advance(200_000_000) }
+    for _ in 0..<200 { bench.advance(.milliseconds(200)) }
     // It hands over and dies.
     bench.give(1, .handOver)
     bench.deliver(among: [0, 1, 2])
@@ -109,9 +110,9 @@ import Testing
     for id in [bench.ids[1], NodeID(9)] {
       #expect(bench.refusalCode(remove(id)) == "node-alive")
     }
-    for _ in 0..<29 { bench.advance(second, among: [0, 2]) }
+    for _ in 0..<29 { bench.advance(.seconds(1), among: [0, 2]) }
     #expect(bench.refusalCode(remove(NodeID(9))) == "node-alive")
-    for _ in 0..<2 { bench.advance(second, among: [0, 2]) }
+    for _ in 0..<2 { bench.advance(.seconds(1), among: [0, 2]) }
     #expect(bench.isCommitted(remove(NodeID(9))))
   }
 }

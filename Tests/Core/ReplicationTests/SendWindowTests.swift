@@ -1,3 +1,4 @@
+import Basics
 import Replication
 import Testing
 
@@ -6,11 +7,11 @@ import Testing
   func followsTheLink() {
     var window = SendWindow()
     var received = 0
-    var now: UInt64 = 0
+    var now = Instant.zero
     for (mebibytesASecond, mebibytes) in [(1, 1), (20, 4), (1000, 8), (1, 1)] {
       for _ in 0..<10 {
         received += (mebibytesASecond << 20) / 10
-        now += 100_000_000
+        now += .milliseconds(100)
         window.note(received: received, at: now)
       }
       #expect(window.size == mebibytes << 20)

@@ -1,3 +1,4 @@
+import Basics
 import Replication
 import Testing
 
@@ -5,7 +6,9 @@ import Testing
   @Test("Without a control plane, the holder keeps the address for as long as it runs")
   func outlastsControlPlane() {
     var hold = ServiceAddressHold(at: .zero)
-    let kept = (1...3600).map { hold.extend(isGranted: nil, isClaimed: false, at: .seconds($0)) }
+    let kept = (1...3600).map {
+      hold.extend(isGranted: nil, isClaimed: false, at: Instant.zero + .seconds($0))
+    }
     #expect(!kept.contains(false))
   }
 
@@ -13,7 +16,8 @@ import Testing
   func successor() {
     func keeps(isGranted: Bool?, isClaimed: Bool = false, after seconds: Int = 3) -> Bool {
       var hold = ServiceAddressHold(at: .zero)
-      return hold.extend(isGranted: isGranted, isClaimed: isClaimed, at: .seconds(seconds))
+      return hold.extend(
+        isGranted: isGranted, isClaimed: isClaimed, at: Instant.zero + .seconds(seconds))
     }
     #expect(!keeps(isGranted: false))
     #expect(!keeps(isGranted: nil, isClaimed: true))
@@ -25,7 +29,8 @@ import Testing
   func listensInTime() {
     var hold = ServiceAddressHold(at: .zero)
     hold.confirm(at: .zero)
-    #expect(!hold.hasLapsed(at: AddressPlacement.interval * 2))
-    #expect(hold.hasLapsed(at: AddressLeases.succession - ServiceAddressHold.interval))
+    #expect(!hold.hasLapsed(at: Instant.zero + AddressPlacement.interval * 2))
+    #expect(
+      hold.hasLapsed(at: Instant.zero + AddressLeases.succession - ServiceAddressHold.interval))
   }
 }

@@ -17,7 +17,7 @@ final class TestBench {
   let secret = TestBench.digest(1)
   private(set) var disks: [SimulatedDisk] = []
   var replicas: [Replica] = []
-  var now: UInt64 = 1_000_000_000
+  var now = Instant.zero + .seconds(1)
   /// Each node's wall clock, in milliseconds.
   var wallClocks: [Int64]
   var frames: [SentFrame] = []
@@ -86,7 +86,7 @@ final class TestBench {
     for position in 1..<max(1, count) {
       ask(0, .join(.init(node: Self.record(position + 1), secret: secret)))
       settle()
-      for _ in 0..<8 { advance(200_000_000) }
+      for _ in 0..<8 { advance(.milliseconds(200)) }
     }
   }
 
@@ -187,9 +187,9 @@ final class TestBench {
   }
 
   /// Lets time pass for these nodes, or all, and runs them until they settle.
-  func advance(_ nanoseconds: UInt64, among named: Set<Int>? = nil) {
-    now += nanoseconds
-    for position in wallClocks.indices { wallClocks[position] += Int64(nanoseconds / 1_000_000) }
+  func advance(_ span: Duration, among named: Set<Int>? = nil) {
+    now += span
+    for position in wallClocks.indices { wallClocks[position] += span.wholeMilliseconds }
     for position in (named ?? Set(ids.indices)).sorted() { give(position, .tick) }
     settle(among: named)
   }
@@ -205,7 +205,7 @@ final class TestBench {
   /// Sends a request to a node. Returns its caller.
   @discardableResult
   func ask(
-    _ position: Int, _ command: Command, id: CommandID? = nil, wait: UInt64 = 5_000_000_000,
+    _ position: Int, _ command: Command, id: CommandID? = nil, wait: Duration = .seconds(5),
     reason: String = ""
   ) -> Caller {
     drawn += 1
@@ -221,7 +221,7 @@ final class TestBench {
       let request = Request(id: drawID(), command: command, actor: "test")
       drawn += 1
       replicas[position].step(
-        .request(drawn, request, deadline: now + 5_000_000_000), at: clock(position))
+        .request(drawn, request, deadline: now + .seconds(5)), at: clock(position))
       return drawn
     }
     collectEffects(position)

@@ -38,11 +38,11 @@ import Testing
   @Test("Every golden file belongs to a sample")
   func noFileIsLeftOver() throws {
     for golden in Golden.all { _ = try golden.recorded() }
-    for folder in ["events", "requests", "frames"] {
-      let url = Golden.root.appending(path: "Fixtures/\(folder)")
+    for directory in ["events", "requests", "frames"] {
+      let url = Golden.root.appending(path: "Fixtures/\(directory)")
       let files = try FileManager.default.contentsOfDirectory(atPath: url.path)
       for file in files where file.hasSuffix(".hex") {
-        let path = "\(folder)/\(file.dropLast(4))"
+        let path = "\(directory)/\(file.dropLast(4))"
         #expect(Golden.all.contains { $0.path == path }, "\(path) has no sample")
       }
     }

@@ -179,7 +179,7 @@ enum Samples {
 
   static let plan = {
     var plan = RolloutPlan(changing: [Setting("api-names", nil), Setting("kubelet.v", "2")])
-    plan.folder = "/opt/kubernetes/1.35"
+    plan.directory = "/opt/kubernetes/1.35"
     plan.isForced = true
     return plan
   }()
@@ -260,13 +260,15 @@ enum Samples {
       request(.loseReplica(ReplicaLost(node: n2, acknowledged: 1045, found: 1040, boot: 4)))
     ),
     ("refetch-replica", request(.refetchReplica(ReplicaRefetched(node: n2, index: 1050)))),
-    ("enter-maintenance", request(.enterMaintenance(.init(target: "n2", seconds: 1800)))),
+    (
+      "enter-maintenance", request(.enterMaintenance(.init(target: "n2", duration: .seconds(1800))))
+    ),
     ("exit-maintenance", request(.exitMaintenance("n2"))),
     ("change-policy", request(.changePolicy(PolicyChanged(voters: 5)))),
     ("issue-certificate", request(.issueCertificate(certificate))),
     ("found-datastore", request(.foundDatastore)),
     ("record-backup", request(.recordBackup(backup))),
-    ("rotate-authority", request(.rotateAuthority(rotation))),
+    ("rotate-authority", request(.rotateCA(rotation))),
     ("set-up", request(.setUp(.rolloutBegun(plan)))),
   ]
 

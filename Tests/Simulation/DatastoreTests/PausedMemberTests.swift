@@ -1,3 +1,4 @@
+import Basics
 import Raft
 import Replication
 import Testing
@@ -21,7 +22,7 @@ import Testing
       from: member, to: replica.raft.id, term: replica.raft.term, .heartbeatResponse(.init()))
     func probes(at time: UInt64) -> Int {
       _ = replica.takeEffects()
-      for _ in 0..<1000 { replica.step(.message(answer), at: time) }
+      for _ in 0..<1000 { replica.step(.message(answer), at: Instant(nanoseconds: time)) }
       return replica.takeEffects().messages.count {
         if case .append = $0.body { $0.to == member } else { false }
       }

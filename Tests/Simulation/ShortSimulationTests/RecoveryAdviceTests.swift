@@ -18,20 +18,20 @@ import Testing
     world.run(for: options.duration)
     world.heal()
     world.recover()
-    let standstill = try #require(LastingFaultPhase(in: world))
-    let voters = standstill.members.filter { world.truth.voters.contains($0.id) }
-    try #require(voters.count == 3 && standstill.members.count == 4)
+    let phase = try #require(LastingFaultPhase(in: world))
+    let voters = phase.members.filter { world.truth.voters.contains($0.id) }
+    try #require(voters.count == 3 && phase.members.count == 4)
 
     // The last voter has the newest objects, so it would be the one to recover on.
     let bad = try #require(voters.first { !$0.isLeader })
     for node in voters where node !== bad { world.lose(node) }
     world.run(for: 5 * second)
     world.trouble(bad, with: trouble, until: .max, isShared: false)
-    standstill.beginWriting()
-    AdvisedOperator(in: standstill).followAdvice()
+    phase.beginWriting()
+    AdvisedOperator(in: phase).followAdvice()
 
     #expect(world.violation == nil)
     #expect(bad.isGone, "the cluster must not rest on that disk")
-    #expect(standstill.takesWrites())
+    #expect(phase.takesWrites())
   }
 }

@@ -1,6 +1,6 @@
 import PlainText
 
-/// Where backups go: a bucket, a server with SFTP, or a folder that all nodes share.
+/// Where backups go: a bucket, a server with SFTP, or a directory that all nodes share.
 package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
   package static let forms: String =
     "like s3:https://HOST/BUCKET, sftp:USER@HOST:/FOLDER or /FOLDER"
@@ -12,7 +12,7 @@ package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
   package init?(_ text: String) {
     description = text
     guard !text.hasSuffix("/"), !text.hasPrefix("sftp:-") else { return nil }
-    if isFolder { return }
+    if isDirectory { return }
     if isBucket {
       let address = text.dropFirst(3).trimmingPrefix("https://").trimmingPrefix("http://")
       guard address.split(separator: "/").count >= 2, !address.contains("@") else { return nil }
@@ -33,7 +33,7 @@ package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
     return String(text)
   }
 
-  package var isFolder: Bool { description.hasPrefix("/") }
+  package var isDirectory: Bool { description.hasPrefix("/") }
   package var isBucket: Bool { description.hasPrefix("s3:") }
 
   /// Returns the restic repository of a volume, or that of the cluster.
@@ -54,14 +54,14 @@ extension SettingType<BackupTarget?> {
   }
 }
 
-extension SettingType<Int64> {
-  /// In seconds.
+extension SettingType<Duration> {
   static var backupInterval: Self {
     let summary = "a duration of 1m to 30d"
+    let allowed = Duration.seconds(60)...Duration.seconds(30 * 86_400)
     let syntax = SettingSyntax(summary: summary) { key, value in
-      let isValid = TypedValue.seconds(value).map((60...30 * 86_400).contains) == true
+      let isValid = TypedValue.duration(value).map(allowed.contains) == true
       return isValid ? nil : "\(key) is \(summary), not \(quoted(value))"
     }
-    return Self(syntax: syntax) { $0.flatMap(TypedValue.seconds) ?? 3600 }
+    return Self(syntax: syntax) { $0.flatMap(TypedValue.duration) ?? .seconds(3600) }
   }
 }

@@ -55,7 +55,7 @@ extension KubernetesSetup {
   }
 
   mutating func assign(_ range: NodeRange, at index: UInt64) {
-    if let number = range.number { nodeRanges[number] = Dated(range, at: index) }
+    if let number = range.number { nodeRanges[number] = Indexed(range, at: index) }
   }
 
   /// Drops what a node that departs has.
@@ -73,21 +73,22 @@ extension KubernetesSetup {
 
   /// A machine that comes back under its name keeps its range, and so its pods. Other numbers of
   /// former members are used last: their pods may still run somewhere.
-  func assignment(for wish: NodeRange, in cluster: Cluster) throws(Refusal) -> NodeRange {
-    if let why = cluster.inactiveReason(wish.node) { throw .requestInvalid(why) }
-    guard let ranges = podRanges, wish.host != nil, AddressRange(wish.address) != nil else {
+  func assignment(for request: NodeRange, in cluster: Cluster) throws(Refusal) -> NodeRange {
+    if let why = cluster.inactiveReason(request.node) { throw .requestInvalid(why) }
+    guard let ranges = podRanges, request.host != nil, AddressRange(request.address) != nil else {
       throw .requestInvalid("the cluster has no range of pods, or the node names no address")
     }
     let freed = nodeRanges.filter { $1.value.address.isEmpty }
       .sorted { ($0.value.index, $0.key) < ($1.value.index, $1.key) }
-    let name = cluster.name(of: wish.node)
-    let wished = wish.number.flatMap {
-      (0..<ranges.count).contains($0) && contradiction(wish) == nil ? $0 : nil
+    let name = cluster.name(of: request.node)
+    let requested = request.number.flatMap {
+      (0..<ranges.count).contains($0) && contradiction(request) == nil ? $0 : nil
     }
-    var number = numbers[wish.node] ?? freed.last { cluster.name(of: $1.value.node) == name }?.key
-    number = number ?? wished ?? (0..<ranges.count).first { nodeRanges[$0] == nil }
+    var number =
+      numbers[request.node] ?? freed.last { cluster.name(of: $1.value.node) == name }?.key
+    number = number ?? requested ?? (0..<ranges.count).first { nodeRanges[$0] == nil }
     guard let number = number ?? freed.first?.key else { throw .setupRefused(usedUp(ranges)) }
-    return NodeRange(node: wish.node, number: number, address: wish.address)
+    return NodeRange(node: request.node, number: number, address: request.address)
   }
 
   private func usedUp(_ ranges: PodRanges) -> String {

@@ -126,7 +126,7 @@ extension SettingTable {
   package static let named: [SettingDefinition] = recorded + [release] + policy.map(\.definition)
   /// All rows, in the order of the help and the manual.
   package static let all: [SettingDefinition] =
-    [flags, mirrors, authorities, logins, images, traefikFlags, versions] + named
+    [flags, mirrors, registryCAs, logins, images, traefikFlags, versions] + named
 
   private static let byName = Dictionary(named.map { ($0.name, $0) }) { first, _ in first }
 
@@ -134,7 +134,7 @@ extension SettingTable {
   package static func definition(of key: String) -> SettingDefinition? {
     if let row = byName[key] { return row }
     if key.hasPrefix(SettingKey.registry) { return mirrors }
-    if key.hasPrefix(SettingKey.registryCA) { return authorities }
+    if key.hasPrefix(SettingKey.registryCA) { return registryCAs }
     if key.hasPrefix(SettingKey.registryLogin) { return logins }
     if key.hasPrefix(SettingKey.image) { return images }
     if key.hasPrefix(SettingKey.traefik) { return traefikFlags }

@@ -182,7 +182,7 @@ extension SettingTable {
   static let mirrors = SettingDefinition(
     name: "registry.HOST", syntax: .mirrors, restarts: [.containerd],
     help: "the mirrors of that registry", page: "Tasks/Images.md")
-  static let authorities = SettingDefinition(
+  static let registryCAs = SettingDefinition(
     name: "registry-ca.HOST", syntax: SettingType.file.syntax.forRegistry, restarts: [.containerd],
     since: "0.4.0", help: "the certificate of that registry's CA", page: "Tasks/Images.md")
   static let logins = SettingDefinition(
@@ -218,12 +218,12 @@ extension SettingTable {
     PolicyRow(
       "suspect-after", .milliseconds("3s to 1h"),
       help: "how long a voter is unreachable before it is replaced",
-      value: { formattedDuration(milliseconds: $0.suspectAfter ?? Policy.defaultDelay) },
+      value: { formattedDuration($0.suspectDelay) },
       change: { PolicyChanged(suspectAfter: $0) }),
     PolicyRow(
       "recover-after", .milliseconds("3s to 1h"),
       help: "how long a node is back in contact before it is trusted again",
-      value: { formattedDuration(milliseconds: $0.recoverAfter ?? Policy.defaultDelay) },
+      value: { formattedDuration($0.recoverDelay) },
       change: { PolicyChanged(recoverAfter: $0) }),
     PolicyRow(
       "datastore-limit", .mebibytes("16MiB to 8GiB"),

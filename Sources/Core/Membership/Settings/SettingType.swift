@@ -109,8 +109,8 @@ extension SettingType<UInt32?> {
         $0.replacing(" s", with: "s").replacing(" min", with: "m").replacing(" h", with: "h")
       },
       parse: { text in
-        TypedValue.seconds(text).map {
-          UInt32(clamping: min($0, TypedValue.longestDuration) * 1000)
+        TypedValue.duration(text).map {
+          UInt32(clamping: min($0, TypedValue.longestDuration).wholeMilliseconds)
         }
       })
   }
@@ -129,15 +129,15 @@ extension SettingType<Int?> {
   }
 }
 
-extension SettingType<Digest?> {
+extension SettingType where Value == Digest? {
   /// A file that goes to the nodes and into backups.
-  package static var file: Self {
+  package static var file: SettingType<Digest?> {
     let syntax = SettingSyntax(summary: "a file", isFile: true) { _, _ in nil }
     return Self(syntax: syntax) { SettingKey.file($0) }
   }
 
   /// A file with keys.
-  package static var secretFile: Self {
+  package static var secretFile: SettingType<Digest?> {
     var type = file
     type.syntax.isSecret = true
     return type
@@ -215,7 +215,7 @@ extension SettingSyntax {
     }
   }()
 
-  /// The same syntax, for a key that ends in a registry's host.
+  /// This syntax, for a key that ends in a registry's host.
   var forRegistry: SettingSyntax {
     var syntax = self
     syntax.problem = { key, _ in

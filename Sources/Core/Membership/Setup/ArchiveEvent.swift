@@ -11,7 +11,7 @@ package struct Undo: Hashable, Codable, Sendable {
   package var revision: UInt64
   /// The datastore's keys, in the order in which they are written.
   package var keys: [String] = []
-  /// The volumes whose folders leave the trash, each with its node.
+  /// The volumes whose directories leave the trash, each with its node.
   package var volumes: [String: String] = [:]
 
   package init(of subject: String, incarnation: UInt64, revision: UInt64) {
@@ -54,11 +54,11 @@ package enum ArchiveEvent: Hashable, Sendable {
 /// What the log says about the archive of objects.
 package struct ArchiveState: Hashable, Sendable {
   /// The undo that is under way.
-  package private(set) var undo: KubernetesSetup.Dated<Undo>?
+  package private(set) var undo: KubernetesSetup.Indexed<Undo>?
   /// The problem with which the last one ended.
-  package private(set) var outcome: KubernetesSetup.Dated<String>?
+  package private(set) var outcome: KubernetesSetup.Indexed<String>?
   /// For each key, the revision up to which its values are forgotten.
-  package private(set) var forgotten: [String: KubernetesSetup.Dated<UInt64>] = [:]
+  package private(set) var forgotten: [String: KubernetesSetup.Indexed<UInt64>] = [:]
 
   package init() {}
 
@@ -83,16 +83,18 @@ package struct ArchiveState: Hashable, Sendable {
 
 /// How much the archive of objects keeps, written like `7d,1GiB`.
 package struct ArchiveLimit: Hashable, Sendable {
-  package var seconds: Int64
+  private static let ages = Duration.seconds(3600)...Duration.seconds(365 * 86_400)
+
+  package var age: Duration
   package var bytes: Int
 
   package init?(_ text: String) {
     let parts = text.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
-    guard parts.count == 2, let age = TypedValue.seconds(parts[0]),
-      let size = SizeText.mebibytes(parts[1]), (3600...365 * 86_400).contains(age),
+    guard parts.count == 2, let age = TypedValue.duration(parts[0]),
+      let size = SizeText.mebibytes(parts[1]), Self.ages.contains(age),
       (16...16 << 10).contains(size)
     else { return nil }
-    seconds = age
+    self.age = age
     bytes = Int(size) << 20
   }
 }

@@ -4,7 +4,7 @@ import PlainText
 /// What the log says about the Kubernetes that muster runs.
 package struct KubernetesSetup: Hashable, Sendable {
   /// A value, and the index of the event that brought it.
-  package struct Dated<Value: Hashable & Sendable>: Hashable, Sendable {
+  package struct Indexed<Value: Hashable & Sendable>: Hashable, Sendable {
     package var value: Value
     package var index: UInt64
 
@@ -17,16 +17,16 @@ package struct KubernetesSetup: Hashable, Sendable {
   /// The index of `settings.recorded`; nil before.
   package var since: UInt64?
   /// The settings that all nodes have. Those of a rollout come here when it has finished.
-  package var settings: [String: Dated<String>] = [:]
-  /// Those of `settings.recorded`, to which `muster unset` returns.
+  package var settings: [String: Indexed<String>] = [:]
+  /// The values of `settings.recorded`, to which `muster unset` returns.
   package var firstSettings: [String: String] = [:]
   /// The newest rollout, which may have ended.
   package var rollout: Rollout?
-  package var ownFlags: [NodeID: Dated<[Setting]>] = [:]
+  package var ownFlags: [NodeID: Indexed<[Setting]>] = [:]
   /// By name. Revoked ones are gone; expired ones stay.
-  package var users: [String: Dated<KubernetesUser>] = [:]
+  package var users: [String: Indexed<KubernetesUser>] = [:]
   /// By number. Those of former members stay until another node gets the number.
-  package var nodeRanges: [Int: Dated<NodeRange>] = [:]
+  package var nodeRanges: [Int: Indexed<NodeRange>] = [:]
   package var failover = FailoverState()
   package var volumes: VolumeState = .init()
   package var archive: ArchiveState = .init()
@@ -105,8 +105,8 @@ package struct KubernetesSetup: Hashable, Sendable {
       rollout?.positionIndex = index
       if position.stage == .finished, let rollout { apply(rollout.plan.changes, at: rollout.index) }
     case .flagsReported(let node, let flags):
-      ownFlags[node] = flags.isEmpty ? nil : Dated(flags, at: index)
-    case .userAdded(let user): users[user.name] = Dated(user, at: index)
+      ownFlags[node] = flags.isEmpty ? nil : Indexed(flags, at: index)
+    case .userAdded(let user): users[user.name] = Indexed(user, at: index)
     case .userRevoked(let name): users[name] = nil
     case .rangeAssigned(let range): assign(range, at: index)
     case .failover(let event): failover.apply(event, at: index)
@@ -116,7 +116,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   }
 
   private mutating func apply(_ changes: [Setting], at index: UInt64) {
-    for change in changes { settings[change.key] = change.value.map { Dated($0, at: index) } }
+    for change in changes { settings[change.key] = change.value.map { Indexed($0, at: index) } }
   }
 
   /// Ends a rollout, whose nodes a restored cluster does not have. The settings from before it are
@@ -150,8 +150,8 @@ extension KubernetesSetup {
       if let why = cluster.inactiveReason(node) { throw .requestInvalid(why) }
       if flags == ownFlags[node]?.value ?? [] { return cluster.already(cluster.lastIndex) }
     case .userAdded(let user): try requirePossible(user, at: context.clock)
-    case .rangeAssigned(let wish):
-      let range = try assignment(for: wish, in: cluster)
+    case .rangeAssigned(let request):
+      let range = try assignment(for: request, in: cluster)
       guard let old = range.number.flatMap({ nodeRanges[$0] }), old.value == range else {
         return context.accepted(.setup(.rangeAssigned(range)))
       }

@@ -63,7 +63,7 @@ package enum FailoverEvent: Hashable, Sendable {
 /// What the log says about dead machines and floating addresses.
 package struct FailoverState: Hashable, Sendable {
   package private(set) var outages: [NodeID: Outage] = [:]
-  package private(set) var holders: [Host: KubernetesSetup.Dated<AddressHolder>] = [:]
+  package private(set) var holders: [Host: KubernetesSetup.Indexed<AddressHolder>] = [:]
 
   package init() {}
 

@@ -26,12 +26,18 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
     case set, upgrade, restart, reboot
   }
 
+  private enum CodingKeys: String, CodingKey {
+    case task, components, changes
+    case directory = "folder"
+    case isForced
+  }
+
   package var task: Purpose
   /// Whose turn it is, in this order. Empty for a reboot, which concerns whole machines.
   package var components: [Component]
   package var changes: [Setting] = []
   /// Where each node has the programs of an upgrade.
-  package var folder: String = ""
+  package var directory: String = ""
   /// Whether it leaves out workers that are down, and goes on where it would wait or pause for the
   /// sake of clients and pods.
   package var isForced: Bool = false
@@ -160,7 +166,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .flagsReported(let node, let flags): return .flagsReported(node, redacted(flags))
     case .rolloutBegun(var plan):
       plan.changes = redacted(plan.changes)
-      if !plan.folder.isEmpty { plan.folder = Envelope.redactedText }
+      if !plan.directory.isEmpty { plan.directory = Envelope.redactedText }
       return .rolloutBegun(plan)
     case .rolloutAdvanced(var position):
       if !position.problem.isEmpty { position.problem = Envelope.redactedText }

@@ -14,7 +14,7 @@ package enum Component: String, CaseIterable, Codable, CodingKeyRepresentable, S
     .apiserver, .controllers, .scheduler, .proxy, .dns, .containerd, .kubelet,
   ]
 
-  /// Those that are no part of Kubernetes's release. Only some clusters have them.
+  /// The components that are no part of Kubernetes's release. Only some clusters have them.
   package static let companions: [Component] = [.containerd, .dns]
 
   /// Returns the components of Kubernetes's release on a node with that role.

@@ -6,11 +6,11 @@ package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
   package let release: KubernetesRelease
   /// As Go names it, like `amd64`.
   package let architecture: String
-  /// The mirror or folder that they came from; empty for the projects' own servers.
+  /// The mirror or directory that they came from; empty for the projects' own servers.
   package let source: String
   package let digests: [String: Digest]
 
-  /// No set has other names, so none leads out of a folder.
+  /// No set has other names, so none leads out of a directory.
   package static let names: [String] =
     Component.allCases.map(\.rawValue) + ["kubectl"] + runtimeTools + networkPlugins
   /// What containerd needs.
@@ -70,7 +70,7 @@ package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
 }
 
 extension RolloutPlan {
-  /// The programs that the nodes fetch for an upgrade; nil if each has them in `folder`.
+  /// The programs that the nodes fetch for an upgrade; nil if each has them in `directory`.
   package var programs: ProgramSet? {
     changes.first { $0.key == SettingKey.programs }?.value.flatMap(ProgramSet.init)
   }

@@ -11,7 +11,7 @@ package struct VolumeTransfer: Hashable, Sendable {
   package enum Origin: Hashable, Sendable {
     case node(NodeID)
     case backup(snapshot: String)
-    /// The node has the folder, as after the restore of a backup from before a move.
+    /// The node has the directory, as after the restore of a backup from before a move.
     case alreadyThere
   }
 
@@ -47,7 +47,7 @@ package struct VolumePlacement: Hashable, Sendable {
   package var node: String
   /// The index of the transfer.
   package var after: UInt64
-  /// The nodes that may still have an outdated folder.
+  /// The nodes that may still have an outdated directory.
   package var formerNodes: [String]
   /// Why the transfer has not happened; empty if it has.
   package var problem: String
@@ -122,16 +122,16 @@ package enum VolumeEvent: Hashable, Sendable {
 /// What the log says about volumes and rounds of backups.
 package struct VolumeState: Hashable, Sendable {
   /// The transfers that are under way, by their volumes.
-  package private(set) var transfers: [String: KubernetesSetup.Dated<VolumeTransfer>] = [:]
+  package private(set) var transfers: [String: KubernetesSetup.Indexed<VolumeTransfer>] = [:]
   /// The last step of each of their groups.
-  package private(set) var steps: [UInt64: KubernetesSetup.Dated<TransferStep>] = [:]
-  package private(set) var placements: [String: KubernetesSetup.Dated<VolumePlacement>] = [:]
+  package private(set) var steps: [UInt64: KubernetesSetup.Indexed<TransferStep>] = [:]
+  package private(set) var placements: [String: KubernetesSetup.Indexed<VolumePlacement>] = [:]
   /// The newest backup of each volume, and that of the cluster.
-  package private(set) var saved: [String: KubernetesSetup.Dated<SavedData>] = [:]
+  package private(set) var saved: [String: KubernetesSetup.Indexed<SavedData>] = [:]
   /// The last backup of each deleted volume, with the index at which it was gone.
-  package private(set) var deleted: [String: KubernetesSetup.Dated<SavedData>] = [:]
-  package private(set) var lastStart: KubernetesSetup.Dated<RoundStart>?
-  package private(set) var lastOutcome: KubernetesSetup.Dated<RoundOutcome>?
+  package private(set) var deleted: [String: KubernetesSetup.Indexed<SavedData>] = [:]
+  package private(set) var lastStart: KubernetesSetup.Indexed<RoundStart>?
+  package private(set) var lastOutcome: KubernetesSetup.Indexed<RoundOutcome>?
 
   package init() {}
 
@@ -139,7 +139,7 @@ package struct VolumeState: Hashable, Sendable {
   package var roundIndex: UInt64 { max(lastStart?.index ?? 0, lastOutcome?.index ?? 0) }
 
   /// The round that is under way.
-  package var openRound: KubernetesSetup.Dated<RoundStart>? {
+  package var openRound: KubernetesSetup.Indexed<RoundStart>? {
     lastStart?.index == roundIndex ? lastStart : nil
   }
 

@@ -64,7 +64,7 @@ package struct Alert: Codable, Hashable, Sendable {
       let isFromPods = probe.source.map(podRanges.map(\.description).contains) ?? true
       if probe.from != worker.name || probe.port != nil || !isFromPods { alert.probe = nil }
     }
-    // That of a probe is its other end.
+    // The node of a probe's alert is its other end.
     if alert.probe == nil, node != worker.id.description { alert.node = nil }
     return alert
   }

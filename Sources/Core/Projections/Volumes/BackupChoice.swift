@@ -54,8 +54,8 @@ package enum BackupChoice {
 }
 
 extension BackupRetention {
-  /// A damaged backup stays for this many seconds, in which the target may get its files back.
-  private static let mendingTime: Int64 = 7 * 86_400
+  /// A damaged backup stays for this long, in which the target may get its files back.
+  private static let repairPeriod = Duration.seconds(7 * 86_400)
 
   /// Returns the backups that the rule does not keep. The newest one stays in any case, and so does
   /// the newest consistent one. That also holds for those which fit their companions'.
@@ -75,7 +75,7 @@ extension BackupRetention {
     return all.mapValues { backups in
       backups.filter { backup in
         guard let damaged = backup.damaged else { return !keptMoments.contains(backup.moment) }
-        return damaged.adding(seconds: Self.mendingTime) < now
+        return damaged + Self.repairPeriod < now
       }
     }
   }

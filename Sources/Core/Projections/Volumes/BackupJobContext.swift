@@ -8,8 +8,7 @@ package struct BackupJobContext: Codable, Sendable {
 
   /// Nil under a leader of release 0.4.0.
   package var order: StoredBackup.Order?
-  /// The leader's time in milliseconds since 1970. No other clock dates a backup.
-  package var time: Int64
+  private var milliseconds: Int64
   package var retention: BackupRetention? = BackupRetention(BackupRetention.usual)
   package var isThinningDue: Bool = true
   /// By the names of the volumes; nil under a leader before release 0.6.0.
@@ -19,18 +18,27 @@ package struct BackupJobContext: Codable, Sendable {
   /// For each repository, the day of its last check, since 1970.
   private var checkedDays: [String: Int64] = [:]
 
-  /// Creates the terms under a leader that sends none.
-  package init(at now: Timestamp) { time = now.milliseconds }
+  private enum CodingKeys: String, CodingKey {
+    case order
+    case milliseconds = "time"
+    case retention, isThinningDue, shapes, rounds, checkedDays
+  }
+
+  /// The leader's time. No other clock dates a backup.
+  package var time: Timestamp { Timestamp(milliseconds: milliseconds) }
+
+  /// Creates the context under a leader that sends none.
+  package init(at now: Timestamp) { milliseconds = now.milliseconds }
 
   package init(for names: [String], round: UInt64, in cluster: Cluster, at now: Timestamp) {
     let setup = cluster.setup
-    time = now.milliseconds
+    milliseconds = now.milliseconds
     order = .init(incarnation: cluster.incarnation, round: round)
     retention = setup[\.backupRetention]
     for data in names.compactMap(setup.newestBackup) {
       // Only a node that checks its backups also notes their rounds at the target.
       rounds[data.name] = data.checked == nil ? 0 : data.round
-      checkedDays[data.name] = data.checked.map { Self.day(of: $0.milliseconds) }
+      checkedDays[data.name] = data.checked.map { Self.day(of: $0) }
     }
     // A restore may have met damage in a share that is not due for weeks, so all are read.
     for name in setup.failedReads.keys where names.contains(name) {
@@ -43,7 +51,7 @@ package struct BackupJobContext: Codable, Sendable {
     }
   }
 
-  private static func day(of milliseconds: Int64) -> Int64 { max(0, milliseconds) / 86_400_000 }
+  private static func day(of time: Timestamp) -> Int64 { max(0, time.milliseconds) / 86_400_000 }
 
   /// Returns the shares of the days since a repository's last check, numbered from 1.
   package func dueShares(of name: String) -> [Int] {
@@ -59,7 +67,7 @@ package struct BackupJobContext: Codable, Sendable {
   /// until the log has a later one.
   /// - Parameter all: one cluster's backups of the volumes that are saved together.
   package func surplus(among all: [String: [StoredBackup]]) -> [String: [StoredBackup]] {
-    let surplus = retention?.surplus(among: all, at: Timestamp(milliseconds: time)) ?? [:]
+    let surplus = retention?.surplus(among: all, at: time) ?? [:]
     return surplus.mapValues { backups in
       backups.filter { backup in
         guard backup.damaged == nil, let round = backup.order?.round else { return true }

@@ -5,7 +5,7 @@ package struct ClaimShape: Codable, Equatable, Sendable {
   package var size: String
   package var storageClass: String
   package var accessModes: [String]
-  /// That of its volume.
+  /// The reclaim policy of the claim's volume.
   package var reclaimPolicy: String
   package var labels: [String: String] = [:]
   package var annotations: [String: String] = [:]

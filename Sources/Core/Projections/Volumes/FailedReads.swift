@@ -18,8 +18,8 @@ extension VolumeTransfer {
 extension KubernetesSetup {
   /// The last restore that could not read each repository, unless a backup has checked that
   /// repository since.
-  package var failedReads: [String: Dated<String>] {
-    var reads: [String: Dated<String>] = [:]
+  package var failedReads: [String: Indexed<String>] {
+    var reads: [String: Indexed<String>] = [:]
     for (volume, placement) in volumes.placements where !placement.value.problem.isEmpty {
       let problem = placement.value.problem
       guard problem.contains("(" + VolumeTransfer.resticMark) else { continue }
@@ -27,13 +27,13 @@ extension KubernetesSetup {
       let mark = problem.firstRange(of: VolumeTransfer.repositoryMark)
       let name = mark.map { String(problem[$0.upperBound...].prefix { $0 != ":" }) } ?? volume
       if placement.index > max(backupTargetIndex, savedRound(of: name), reads[name]?.index ?? 0) {
-        reads[name] = Dated(problem, at: placement.index)
+        reads[name] = Indexed(problem, at: placement.index)
       }
     }
     return reads
   }
 
-  /// Those repositories whose failure is later than the cluster's newest backup. The cluster's next
+  /// The repositories whose failure is later than the cluster's newest backup. The cluster's next
   /// backup checks the ones that get no backup of their own.
   package var newFailedReads: [String] {
     failedReads.filter { $0.value.index > savedRound(of: SavedData.cluster) }.keys.sorted()

@@ -36,7 +36,7 @@ package struct StoredBackup: Equatable, Sendable {
   package var order: Order?
   package var kind: SavedData.Kind = .consistent
   package var claim: String = ""
-  /// The bytes that its folder took on the disk; nil if that is not known.
+  /// The bytes that its directory took on the disk; nil if that is not known.
   package var size: Int64?
   /// The volumes that were to be saved in the same moment, since they share a pod with it.
   package var companions: [String] = []
@@ -77,13 +77,13 @@ package struct StoredBackup: Equatable, Sendable {
 }
 
 extension [StoredBackup] {
-  /// The seconds by which good clocks may differ.
-  private static let clockMargin: Int64 = 300
+  /// How much good clocks may differ.
+  private static let clockMargin = Duration.seconds(300)
 
   /// Sorts the backups of one repository and one line of clusters by the log, the newest first.
   /// Dates that contradict that order, or lie in the future, are corrected.
   package func newestFirst(at now: Timestamp) -> Self {
-    let future = now.adding(seconds: Self.clockMargin)
+    let future = now + Self.clockMargin
     let pairs = compactMap { backup in backup.order.map { (key: ($0, backup.time), backup: backup) }
     }
     var sorted = pairs.sorted { $0.key > $1.key }.map(\.backup)
@@ -96,7 +96,7 @@ extension [StoredBackup] {
         sorted[place].correctedTime = limit
       }
     }
-    // Those of release 0.4.0 have only their dates.
+    // The backups of release 0.4.0 have only their dates.
     for var backup in filter({ $0.order == nil }).sorted(by: { $0.time > $1.time }) {
       if backup.time > future { backup.correctedTime = limit }
       let place = sorted.firstIndex { $0.latestTime < backup.latestTime }

@@ -12,7 +12,7 @@ package enum VolumeJob: Codable, Hashable, Sendable {
   case transfer(volumes: [String], group: UInt64, stage: TransferStage, step: UInt64)
   /// Gets the data for a transfer without a group, and puts it in place.
   case receive(volume: String, transfer: UInt64)
-  /// Moves an outdated folder to the trash, after the placement with that index.
+  /// Moves an outdated directory to the trash, after the placement with that index.
   case retire(volume: String, placement: UInt64)
 }
 
@@ -33,7 +33,7 @@ package struct VolumeToSave: Codable, Hashable, Sendable {
   }
 
   /// The reason for a live backup that was asked for.
-  package static let wishForLive: String = "its claim says so"
+  package static let liveByClaim: String = "its claim says so"
 
   package var name: String
   package var claim: String

@@ -67,7 +67,7 @@ extension VolumeList {
   }
 
   private static func ago(_ seconds: Int64) -> String {
-    "\(Age(milliseconds: seconds &* 1000)) ago"
+    "\(Age(.seconds(seconds))) ago"
   }
 
   private static func table(_ header: [String], _ rows: [[String]]) -> String? {

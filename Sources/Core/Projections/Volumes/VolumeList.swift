@@ -23,7 +23,7 @@ package struct VolumeList: Codable, Sendable {
     package init(at time: Timestamp, _ kind: SavedData.Kind, now: Timestamp) {
       self.time = time.rfc3339
       self.kind = kind
-      ageSeconds = max(0, now.milliseconds - time.milliseconds) / 1000
+      ageSeconds = max(0, (now - time).wholeSeconds)
     }
 
     /// Describes a backup at the target.
@@ -38,7 +38,7 @@ package struct VolumeList: Codable, Sendable {
     }
 
     var age: String {
-      "\(Age(milliseconds: ageSeconds * 1000)) ago\(kind.mark)" + (caveat.map { " (\($0))" } ?? "")
+      "\(Age(.seconds(ageSeconds))) ago\(kind.mark)" + (caveat.map { " (\($0))" } ?? "")
     }
 
     /// The time of the writes that it lacks, like `40 minutes`.
@@ -90,7 +90,7 @@ package struct VolumeList: Codable, Sendable {
     }
   }
 
-  /// A folder of a volume that no pod gets, since the cluster has the volume elsewhere or not at
+  /// A directory of a volume that no pod gets, since the cluster has the volume elsewhere or not at
   /// all.
   package struct Stray: Codable, Sendable {
     package var node: String
@@ -104,7 +104,7 @@ package struct VolumeList: Codable, Sendable {
     }
   }
 
-  /// A folder in the trash of a node.
+  /// A directory in the trash of a node.
   package struct Trashed: Codable, Sendable {
     package var node: String = ""
     package var path: String
@@ -197,7 +197,7 @@ package struct VolumeList: Codable, Sendable {
     return "\(row.backup?.span ?? "all") of \(name)\(row.backup?.kind.mark ?? "")"
   }
 
-  /// The same for the first nodes that have volumes.
+  /// What the loss of each node would cost, for the first nodes that have volumes.
   package var stakes: [String] {
     let nodes = Set(volumes.filter { $0.state != .lost }.map(\.node) + notSaved.compactMap(\.node))
     var sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)

@@ -1,16 +1,17 @@
+import Basics
 import DequeModule
 import Raft
 
 /// Notices a disk whose writes are far too slow or do not return, as on a dying SD card. It times
 /// only the writes that the datastore makes anyway, so an idle cluster writes nothing for it.
 struct AppendWatch: Sendable {
-  /// A disk hangs once it has finished none of its jobs for so many nanoseconds.
-  static let limit: UInt64 = 10_000_000_000
+  /// A disk hangs once it has finished none of its jobs for so long.
+  static let limit: Duration = .seconds(10)
   /// A disk is too slow once `slowWrites` writes in a row took at least `slowWrite` each. That
   /// lasts until a write is quicker, or for `memory` if there is none.
-  static let slowWrite: UInt64 = 2_000_000_000
+  static let slowWrite: Duration = .seconds(2)
   static let slowWrites = 3
-  static let memory: UInt64 = 60_000_000_000
+  static let memory: Duration = .seconds(60)
 
   private enum Job {
     /// It installs a snapshot, which takes long on any disk.
@@ -22,21 +23,21 @@ struct AppendWatch: Sendable {
 
   private var unfinished: Deque<Job> = []
   /// When the disk began the oldest of these jobs.
-  private var start: UInt64 = 0
+  private var start: Instant = .zero
   /// How long the last write took; nil once it is counted. The jobs of one write finish together.
-  private var lastWrite: UInt64?
+  private var lastWrite: Duration?
   private var slowCount = 0
-  private var lastSlowWrite: UInt64 = 0
+  private var lastSlowWrite: Instant = .zero
 
   /// Whether a snapshot keeps the disk from acknowledging anything.
   var isInstalling: Bool { unfinished.first == .snapshot }
 
-  mutating func handedOut(_ job: AppendJob, at now: UInt64) {
+  mutating func handedOut(_ job: AppendJob, at now: Instant) {
     if unfinished.isEmpty { start = now }
     unfinished.append(job.snapshot != nil ? .snapshot : job.mustSync ? .sync : .other)
   }
 
-  mutating func finishedOldest(at now: UInt64) {
+  mutating func finishedOldest(at now: Instant) {
     if now > start {
       lastWrite = now - start
       start = now
@@ -49,18 +50,18 @@ struct AppendWatch: Sendable {
   }
 
   /// Returns for how long the disk has hung; nil if it does not hang.
-  func hangingTime(at now: UInt64) -> UInt64? {
+  func hangingTime(at now: Instant) -> Duration? {
     !unfinished.isEmpty && !isInstalling && now >= start + Self.limit ? now - start : nil
   }
 
-  func isTooSlow(at now: UInt64) -> Bool {
+  func isTooSlow(at now: Instant) -> Bool {
     slowCount >= Self.slowWrites && now < lastSlowWrite + Self.memory
   }
 }
 
 extension DatastoreReplica {
-  /// For how many nanoseconds a write has not returned, as of the last input; nil below the limit.
-  package var hangingTime: UInt64? { appendWatch.hangingTime(at: now) }
+  /// For how long a write has not returned, as of the last input; nil below the limit.
+  package var hangingTime: Duration? { appendWatch.hangingTime(at: now) }
 
   /// Whether the last writes took so long that clients give up before long.
   package var isDiskTooSlow: Bool { appendWatch.isTooSlow(at: now) }

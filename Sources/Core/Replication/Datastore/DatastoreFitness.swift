@@ -2,6 +2,7 @@
 // lose its majority while the other one has it. For the same reason, a voter is only healthy if it
 // is fit in both.
 
+import Basics
 import Membership
 import Raft
 import Schema
@@ -12,17 +13,17 @@ struct DatastoreFitness: Sendable {
 
   /// How long a node is slow before it hands over. If all disks are slow, the others have reported
   /// that by then, and the leader stays.
-  private static let slowPatience: UInt64 = 10_000_000_000
+  private static let slowGracePeriod: Duration = .seconds(10)
 
   private var report: DatastoreProgress?
-  private var reportTime: UInt64 = 0
-  private var slowSince: UInt64 = 0
+  private var reportTime: Instant = .zero
+  private var slowSince: Instant = .zero
   /// What the peers have reported to this leader.
   var peers: [NodeID: Condition] = [:]
 
   /// Takes a report of this node's datastore.
   /// - Returns: Whether it is news.
-  mutating func take(_ progress: DatastoreProgress, at now: UInt64) -> Bool {
+  mutating func take(_ progress: DatastoreProgress, at now: Instant) -> Bool {
     let before = own(at: now)
     if before?.condition != .slow { slowSince = now }
     report = progress
@@ -32,15 +33,15 @@ struct DatastoreFitness: Sendable {
 
   /// Returns the progress of this node's datastore; nil before its start. One that has stopped
   /// reporting hangs, and counts as ended.
-  func own(at now: UInt64) -> DatastoreProgress? {
+  func own(at now: Instant) -> DatastoreProgress? {
     report?.isRepeated == true && now >= reportTime + AppendWatch.limit ? .ended : report
   }
 
   /// Returns whether this node should give its leadership to a fit one.
-  func shouldHandOver(at now: UInt64) -> Bool {
+  func shouldHandOver(at now: Instant) -> Bool {
     switch own(at: now)?.condition {
     case .broken: true
-    case .slow: now >= slowSince + Self.slowPatience
+    case .slow: now >= slowSince + Self.slowGracePeriod
     case .fit, .unfit, nil: false
     }
   }

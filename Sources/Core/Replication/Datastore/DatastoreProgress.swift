@@ -1,10 +1,11 @@
+import Basics
 package import Raft
 
 /// What a node's datastore reports to its membership: whether it is fit, and how far it has
 /// followed the datastore roles.
 package struct DatastoreProgress: Hashable, Sendable {
-  /// A running datastore repeats its report after so many nanoseconds.
-  package static let interval: UInt64 = 3_000_000_000
+  /// A running datastore repeats its report at this interval.
+  package static let interval: Duration = .seconds(3)
 
   /// The datastore's members are those of the events up to this index.
   package var rolesIndex: UInt64

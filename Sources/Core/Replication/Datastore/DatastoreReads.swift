@@ -1,20 +1,21 @@
 // Reads that must see every write that was acknowledged before them.
 
+import Basics
 import Raft
 
 /// The reads of this node's clients. One question to the leader serves all reads that arrived
 /// before it.
 struct DatastoreReads: Sendable {
-  struct Pending: Sendable {
+  struct PendingRead: Sendable {
     var caller: Caller
-    var deadline: UInt64
+    var deadline: Instant
   }
   /// Reads that the leader was not asked about yet.
-  private(set) var new: [Pending] = []
-  private(set) var asked: [UInt64: [Pending]] = [:]
+  private(set) var new: [PendingRead] = []
+  private(set) var asked: [UInt64: [PendingRead]] = [:]
   /// Reads that are answered once this index is applied.
-  private(set) var confirmed: [(index: Index, reads: [Pending])] = []
-  private(set) var askedAt: UInt64 = 0
+  private(set) var confirmed: [(index: Index, reads: [PendingRead])] = []
+  private(set) var askedAt: Instant = .zero
   var nextContext: UInt64
 
   init(firstContext: UInt64) { nextContext = firstContext }
@@ -25,10 +26,10 @@ struct DatastoreReads: Sendable {
   var isEmpty: Bool { new.isEmpty && asked.isEmpty && confirmed.isEmpty }
   var mustAsk: Bool { !new.isEmpty && asked.count < Self.maxAsked }
 
-  mutating func add(_ read: Pending) { new.append(read) }
+  mutating func add(_ read: PendingRead) { new.append(read) }
 
   /// Returns the context of the next question, which covers all new reads.
-  mutating func ask(at now: UInt64) -> UInt64 {
+  mutating func ask(at now: Instant) -> UInt64 {
     nextContext &+= 1
     asked[nextContext] = new
     new = []
@@ -60,9 +61,9 @@ struct DatastoreReads: Sendable {
   }
 
   /// Removes and returns the callers whose time is up.
-  mutating func takeExpired(at now: UInt64) -> [Caller] {
+  mutating func takeExpired(at now: Instant) -> [Caller] {
     var expired: [Caller] = []
-    func isLate(_ read: Pending) -> Bool {
+    func isLate(_ read: PendingRead) -> Bool {
       if read.deadline <= now { expired.append(read.caller) }
       return read.deadline <= now
     }

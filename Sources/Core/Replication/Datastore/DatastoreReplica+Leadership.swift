@@ -1,5 +1,6 @@
 // Follows who leads the datastore, and hands leadership to the node that should have it.
 
+import Basics
 import Datastore
 package import Raft
 
@@ -13,8 +14,8 @@ extension DatastoreReplica {
     effects.leadershipChanged = true
     // The new leader may lack requests that the old one received.
     submissions.mustResend = !submissions.sent.isEmpty
-    submissions.retryAt = 0
-    submissions.sessionDue = 0
+    submissions.retryAt = .zero
+    submissions.sessionDue = .zero
     reads.restart()
     endingLeases = []
     // A lease never ends early: the new leader gives each its full time.
@@ -28,7 +29,7 @@ extension DatastoreReplica {
     return raft.progress.filter {
       $0.id != node && candidates?.contains($0.id) ?? true && raft.configuration.isVoter($0.id)
         && !$0.abstains && !peers.unfitDisks.contains($0.id)
-        && $0.state == .replicate && now < ($0.lastContact ?? 0) + electionTimeout
+        && $0.state == .replicate && now < $0.contactTime + electionTimeout
     }.max { $0.match < $1.match }?.id
   }
 
@@ -43,7 +44,7 @@ extension DatastoreReplica {
     nextHandOver = now + electionTimeout
     let preferred = preferredLeader.flatMap { $0 == node ? nil : successor(among: [$0]) }
     guard let target = preferred ?? (isDiskUnfit ? successor() : nil) else { return }
-    nextHandOver = now + 10 * electionTimeout
+    nextHandOver = now + electionTimeout * 10
     stepRaft(.transferLeader(to: target))
   }
 }

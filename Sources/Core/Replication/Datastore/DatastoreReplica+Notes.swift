@@ -9,6 +9,7 @@
 // elect a node that lacks an entry which any member has applied. That costs nothing: unless a disk
 // forgot something, such a node could not win anyway.
 
+import Basics
 import Raft
 
 /// What this node knows from the notes of its peers, and which notes it owes them.
@@ -22,7 +23,7 @@ struct DatastorePeers: Sendable {
   /// The newest entry that a peer has applied.
   var committed = LogRank()
   /// Until when this node waits for notes after its start; nil once the wait is over.
-  var waitEnd: UInt64?
+  var waitEnd: Instant?
   /// Nodes to wait for as well, which neither the log nor the roles may have yet.
   var awaited: [PeerID] = []
   /// Peers that have sent a note since this node started.
@@ -32,7 +33,7 @@ struct DatastorePeers: Sendable {
   var unfitDisks: Set<PeerID> = []
   /// Peers that get a note at once.
   var due: Set<PeerID> = []
-  var nextNotes: UInt64 = 0
+  var nextNotes: Instant = .zero
 }
 
 extension DatastoreReplica {
@@ -45,7 +46,7 @@ extension DatastoreReplica {
 
   /// Identifies this start in notes.
   var start: UInt64 { nonce | 1 }
-  private var lastPlace: LogRank { LogRank(term: raft.lastTerm, index: raft.lastIndex) }
+  private var lastRank: LogRank { LogRank(term: raft.lastTerm, index: raft.lastIndex) }
 
   /// The other members. An old copy of the log may lack some that the roles have.
   private var otherMembers: Set<PeerID> {
@@ -108,8 +109,8 @@ extension DatastoreReplica {
     case .vote(let vote):
       let candidate = LogRank(term: vote.lastTerm, index: vote.lastIndex)
       // The core itself rejects a candidate whose log is older than the one here.
-      return peers.waitEnd == nil && (candidate >= peers.committed || candidate < lastPlace)
-    case .voteResponse(let response): return response.rejected || lastPlace >= peers.committed
+      return peers.waitEnd == nil && (candidate >= peers.committed || candidate < lastRank)
+    case .voteResponse(let response): return response.rejected || lastRank >= peers.committed
     default: return true
     }
   }
@@ -133,16 +134,16 @@ extension DatastoreReplica {
     }
     // Nothing is committed without the only voter.
     let isOnlyVoter = raft.configuration.voters == [node] && !raft.configuration.isJoint
-    if isOnlyVoter, note.applied.place > lastPlace { admitLoss(of: note.applied.place) }
+    if isOnlyVoter, note.applied.place > lastRank { admitLoss(of: note.applied.place) }
     if let place = note.promises[node], place > peers.ownPromise { admitLoss(of: place) }
   }
 
   /// This node's log lacks what it had once.
   private mutating func admitLoss(of place: LogRank) {
     peers.ownPromise = max(peers.ownPromise, place)
-    if trust.abstainingSince == nil {
+    if abstention.abstainingSince == nil {
       effects.hasForgotten = true
-      trust.hasForgotten = true
+      abstention.hasForgotten = true
     }
     startAbstaining()
     stepRaft(.adoptTerm(place.term))

@@ -1,5 +1,6 @@
 // Sends requests and questions to the leader, and ends leases.
 
+import Basics
 package import Datastore
 import Raft
 
@@ -30,7 +31,7 @@ extension DatastoreReplica {
     let isTaken = stepRaft(.propose([Entry(payload: entry.encoded())]))
     if !isTaken {
       submissions.mustResend = submissions.session != nil
-      submissions.sessionDue = 0
+      submissions.sessionDue = .zero
       submissions.retryAt = now + Self.retryDelay
     }
     return isTaken
@@ -47,7 +48,7 @@ extension DatastoreReplica {
   /// Answers those whose time is up.
   mutating func expire() {
     guard now >= nextExpiry else { return }
-    nextExpiry = now + 100_000_000
+    nextExpiry = now + .milliseconds(100)
     for caller in submissions.takeExpired(at: now) { effects.answers.append((caller, .timedOut)) }
     if !reads.isEmpty {
       for caller in reads.takeExpired(at: now) where caller != Self.ownCaller {
@@ -61,20 +62,18 @@ extension DatastoreReplica {
   /// Returns how long a lease lasts, in seconds, as far as this node knows.
   package func remainingSeconds(of id: LeaseID) -> Int64? {
     guard let lease = store.leases[id], let start = leaseStarts[id] else { return nil }
-    return max(0, max(0, lease.terms.seconds) - Int64((now - min(now, start)) / 1_000_000_000))
+    return max(0, max(0, lease.terms.seconds) - now.elapsed(since: start).wholeSeconds)
   }
 
   /// Proposes the end of leases whose time is up, if this node leads.
   mutating func endLeases() {
     guard isLeader, now >= nextLeaseCheck else { return }
-    nextLeaseCheck = now.nextMultiple(of: 500_000_000)
+    nextLeaseCheck = now.nextMultiple(of: .milliseconds(500))
     if store.isLoading { return }
     var ended: [(id: LeaseID, renewals: UInt64)] = []
     for (id, lease) in store.leases where !endingLeases.contains(id) {
       let start = leaseStarts[id] ?? now
-      let seconds = UInt64(clamping: lease.terms.seconds)
-      let (length, isEndless) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
-      guard !isEndless, now - min(now, start) >= length else { continue }
+      guard now.elapsed(since: start) >= .seconds(lease.terms.seconds) else { continue }
       ended.append((id, lease.terms.renewals))
     }
     guard !ended.isEmpty else { return }
@@ -159,7 +158,7 @@ extension DatastoreReplica {
   /// Proposes the next step towards the cluster's datastore roles, if this node leads.
   mutating func followRoles() {
     guard isLeader, now >= nextRolesCheck, let roles else { return }
-    nextRolesCheck = follows(roles) ? .max : now + 200_000_000
+    nextRolesCheck = follows(roles) ? .distantFuture : now + .milliseconds(200)
     guard raft.pendingChangeIndex <= raft.appliedIndex, raft.transferTarget == nil,
       !raft.configuration.isJoint, roles.index >= position.rolesIndex
     else { return }
@@ -179,7 +178,7 @@ extension DatastoreReplica {
   private func mayPromote(_ promoted: [PeerID], to voters: [PeerID]) -> Bool {
     let lagging = promoted.filter { raft.progress(of: $0).map(isCaughtUp) != true }
     func isSilent(_ id: PeerID) -> Bool {
-      now >= max(leaderSince, raft.progress(of: id)?.lastContact ?? 0) + 5 * electionTimeout
+      now >= max(leaderSince, raft.progress(of: id)?.contactTime ?? .zero) + electionTimeout * 5
     }
     let ready = voters.count {
       $0 == node || !isSilent($0) && raft.progress(of: $0).map(isCaughtUp) == true

@@ -9,6 +9,7 @@
 // a unanimous election makes a leader. It never makes one of a node without objects: where all
 // nodes lost theirs, an operator has to say what happens.
 
+import Basics
 import Membership
 package import Projections
 import Raft
@@ -22,13 +23,13 @@ struct DatastoreAbstention: Sendable {
   /// Whether peers told it that its files are an old copy, and it has not caught up since.
   var hasForgotten = false
   /// Since when this node abstains; nil if it does not.
-  var abstainingSince: UInt64?
-  var nextCheck: UInt64 = 0
+  var abstainingSince: Instant?
+  var nextCheck: Instant = .zero
   /// Peers whose last message said that they abstain.
   var abstainingPeers: Set<PeerID> = []
   /// Since when no leader is known.
-  var leaderlessSince: UInt64?
-  var nextElection: UInt64 = 0
+  var leaderlessSince: Instant?
+  var nextElection: Instant = .zero
   /// Whether the last election that this node asked for was unanimous.
   var wasUnanimous = false
 }
@@ -51,14 +52,14 @@ extension DatastoreReplica {
 
   /// Records whether the membership trusts this node's disk. A node that is not trusted abstains.
   mutating func trust(_ isTrusted: Bool) {
-    trust.isTrusted = isTrusted
-    trust.nextCheck = now
+    abstention.isTrusted = isTrusted
+    abstention.nextCheck = now
     if !isTrusted { startAbstaining() }
   }
 
   mutating func startAbstaining() {
-    guard trust.abstainingSince == nil else { return }
-    trust.abstainingSince = now
+    guard abstention.abstainingSince == nil else { return }
+    abstention.abstainingSince = now
     stepRaft(.abstain(true))
   }
 
@@ -66,37 +67,38 @@ extension DatastoreReplica {
     // A forwarded request has no term, and tells nothing about its first sender.
     guard message.term > 0 else { return }
     if message.abstains {
-      trust.abstainingPeers.insert(message.from)
+      abstention.abstainingPeers.insert(message.from)
     } else {
-      trust.abstainingPeers.remove(message.from)
+      abstention.abstainingPeers.remove(message.from)
     }
   }
 
   /// Looks at intervals whether this node can count again, or must help to make a leader.
   mutating func checkTrust() {
     if raft.leader != nil {
-      trust.leaderlessSince = nil
-    } else if trust.leaderlessSince == nil {
-      trust.leaderlessSince = now
-      trust.wasUnanimous = false
-      trust.nextElection = now + 2 * electionTimeout
+      abstention.leaderlessSince = nil
+    } else if abstention.leaderlessSince == nil {
+      abstention.leaderlessSince = now
+      abstention.wasUnanimous = false
+      abstention.nextElection = now + electionTimeout * 2
     }
-    if trust.leaderlessSince != nil, now >= trust.nextElection {
+    if abstention.leaderlessSince != nil, now >= abstention.nextElection {
       // Each attempt restarts Raft's timer. With a fixed delay, the nodes would stay in step.
-      var random = SplitMix64(seed: nonce &+ now)
-      trust.nextElection = now + electionTimeout + random.next() % electionTimeout
+      var random = SplitMix64(seed: nonce &+ now.nanoseconds)
+      let jitter = Duration.nanoseconds(random.next() % electionTimeout.nanoseconds)
+      abstention.nextElection = now + electionTimeout + jitter
       holdElection()
     }
-    guard trust.abstainingSince != nil, trust.isTrusted else { return }
+    guard abstention.abstainingSince != nil, abstention.isTrusted else { return }
     if raft.hasLogOfUnanimousLeader || isLeader { return endAbstention() }
-    guard now >= trust.nextCheck, raft.leader != nil else { return }
-    trust.nextCheck = now + electionTimeout
+    guard now >= abstention.nextCheck, raft.leader != nil else { return }
+    abstention.nextCheck = now + electionTimeout
     reads.add(.init(caller: Self.ownCaller, deadline: now + Self.timeLimit))
   }
 
   /// Asks for a unanimous election if this node or a peer abstains.
   private mutating func holdElection() {
-    let abstains = trust.abstainingSince != nil
+    let abstains = abstention.abstainingSince != nil
     // The log of a node that abstains may be so old that it lacks current members.
     let members = abstains ? roles.map { $0.voters + $0.learners } ?? [] : []
     if abstains, raft.lastIndex == 0 {
@@ -106,10 +108,10 @@ extension DatastoreReplica {
         effects.messages.append(raft.ownMessage(.vote(vote), to: peer, term: raft.term + 1))
       }
     }
-    guard !hasLostEverything, abstains || !trust.abstainingPeers.isEmpty else { return }
+    guard !hasLostEverything, abstains || !abstention.abstainingPeers.isEmpty else { return }
     // A member that is down fails every unanimous election, while a majority may need none.
-    let triesMajority = trust.wasUnanimous && !abstains && raft.configuration.isVoter(node)
-    trust.wasUnanimous = !triesMajority
+    let triesMajority = abstention.wasUnanimous && !abstains && raft.configuration.isVoter(node)
+    abstention.wasUnanimous = !triesMajority
     stepRaft(
       triesMajority ? .campaign : .campaignUnanimously(missing: removedMembers, others: members))
   }
@@ -126,7 +128,7 @@ extension DatastoreReplica {
   }
 
   /// Whether this node lost its objects, and has received none since.
-  private var hasLostEverything: Bool { trust.hasLostObjects && raft.lastIndex == 0 }
+  private var hasLostEverything: Bool { abstention.hasLostObjects && raft.lastIndex == 0 }
 
   /// Whether a peer without any entry asks for the vote of a node that has lost its own. If all
   /// nodes lost theirs, none may lead as if there never were any.
@@ -138,15 +140,16 @@ extension DatastoreReplica {
   /// Everything up to a read index that others confirmed is applied here.
   mutating func hasCaughtUp() {
     // Votes count for two election timeouts at most; after that, a forgotten vote has no effect.
-    guard let since = trust.abstainingSince, trust.isTrusted, now >= since + 2 * electionTimeout
+    guard let since = abstention.abstainingSince, abstention.isTrusted,
+      now >= since + electionTimeout * 2
     else { return }
     endAbstention()
   }
 
   private mutating func endAbstention() {
-    trust.abstainingSince = nil
-    trust.hasLostObjects = false
-    trust.hasForgotten = false
+    abstention.abstainingSince = nil
+    abstention.hasLostObjects = false
+    abstention.hasForgotten = false
     stepRaft(.abstain(false))
   }
 }

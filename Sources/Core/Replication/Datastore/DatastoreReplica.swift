@@ -4,6 +4,7 @@
 // it applies them. The members are those of the cluster: the leader changes the group's
 // configuration after each change of the datastore roles.
 
+package import Basics
 package import Datastore
 package import Raft
 
@@ -79,7 +80,7 @@ package struct DatastoreEffects: Sendable {
   /// than its membership.
   package var needsFlush = false
   /// When `tick` is due at the latest.
-  package var deadline = UInt64.max
+  package var deadline: Instant = .distantFuture
   /// Why this replica must stop; nil if all is well.
   package var halt: String?
   /// With `halt`: whether the objects here differ from those of a majority. The host sets them
@@ -97,40 +98,40 @@ package struct DatastoreReplica: Sendable {
   package internal(set) var store: Store
   package internal(set) var position: DatastorePosition
 
-  var now: UInt64
+  var now: Instant
   let nonce: UInt64
   var effects = DatastoreEffects()
   var submissions = Submissions()
   var reads: DatastoreReads
   package private(set) var roles: DatastoreRoles?
   /// When each lease was granted or renewed, as far as this node knows.
-  var leaseStarts: [LeaseID: UInt64] = [:]
+  var leaseStarts: [LeaseID: Instant] = [:]
   /// Leases whose end is on its way into the log.
   var endingLeases: Set<LeaseID> = []
-  var nextLeaseCheck: UInt64 = 0
+  var nextLeaseCheck: Instant = .zero
   /// The newest hard state that the host was given.
   private var hardState: HardState?
   var knownLeadership = ObservedLeadership()
   /// Since when the current leader is known, or none is.
-  package internal(set) var leaderSince: UInt64
+  package internal(set) var leaderSince: Instant
   var hadLeader = false
   var preferredLeader: PeerID?
-  var nextHandOver: UInt64 = 0
+  var nextHandOver: Instant = .zero
   var isDiskFull = false
   var appendWatch = AppendWatch()
-  var trust = DatastoreAbstention()
+  var abstention = DatastoreAbstention()
   var peers: DatastorePeers
   var comparison = ObjectComparison()
-  var nextRolesCheck: UInt64 = 0
-  var nextExpiry: UInt64 = 0
-  let electionTimeout: UInt64
+  var nextRolesCheck: Instant = .zero
+  var nextExpiry: Instant = .zero
+  let electionTimeout: Duration
   var haltReason: String?
   /// When each member's answer to a heartbeat last made this leader repeat a probe.
-  private var lastProbes: [PeerID: UInt64] = [:]
+  private var lastProbes: [PeerID: Instant] = [:]
 
-  /// How long a request or a read may take, in nanoseconds. etcd's clients expect about that.
-  package static let timeLimit: UInt64 = 7_000_000_000
-  static let retryDelay: UInt64 = 20_000_000
+  /// How long a request or a read may take. etcd's clients expect about that.
+  package static let timeLimit: Duration = .seconds(7)
+  static let retryDelay: Duration = .milliseconds(20)
 
   /// Creates a replica.
   /// - Parameters:
@@ -138,14 +139,14 @@ package struct DatastoreReplica: Sendable {
   ///   - log: The durable log. It may begin before `position`.
   package init(
     raft options: Machine.Options, store: Store, position: DatastorePosition, hardState: HardState,
-    log: any StableLog, at now: UInt64
+    log: any StableLog, at now: Instant
   ) {
     var options = options
     options.forwardsProposals = true
     options.savesMessages = true
     options.useReplicaTimers()
     node = options.id
-    electionTimeout = options.electionTimeout
+    electionTimeout = .nanoseconds(options.electionTimeout)
     nonce = options.seed
     reads = DatastoreReads(firstContext: options.seed | 1)
     self.store = store
@@ -156,11 +157,11 @@ package struct DatastoreReplica: Sendable {
     raft = Machine(
       options: options, configuration: position.configuration, hardState: hardState,
       applied: position.index, log: log, payload: { _, _, _, _ in [] },
-      at: Time(monotonic: now, stamp: 0))
+      at: Time(monotonic: now.nanoseconds, stamp: 0))
     peers = DatastorePeers(
       promises: position.promises,
       ownPromise: LogRank(term: max(hardState.term, position.term), index: log.lastIndex),
-      waitEnd: now + 2 * options.electionTimeout)
+      waitEnd: now + electionTimeout * 2)
     for id in store.leases.keys { leaseStarts[id] = now }
     comparison.record(appliedObjects)
   }
@@ -168,17 +169,19 @@ package struct DatastoreReplica: Sendable {
   package var isLeader: Bool { raft.role == .leader }
   package var leader: PeerID? { raft.leader }
   /// Whether this node's files were damaged, lost or old, and it has not fetched everything again.
-  package var hasLostObjects: Bool { trust.hasLostObjects || trust.hasForgotten }
+  package var hasLostObjects: Bool { abstention.hasLostObjects || abstention.hasForgotten }
 
-  /// When `tick` is due at the latest, in monotonic nanoseconds.
-  package var deadline: UInt64 {
+  /// When `tick` is due at the latest.
+  package var deadline: Instant {
     // A follower's note usually leaves with its answer to a heartbeat.
-    let notesDue = peers.nextNotes + (raft.leader == nil || isLeader ? 0 : electionTimeout)
-    var due = min(peers.waitEnd ?? raft.deadline, notesDue)
+    let notesDue = peers.nextNotes + (raft.leader == nil || isLeader ? .zero : electionTimeout)
+    var due = min(peers.waitEnd ?? raft.nextTick, notesDue)
     if !submissions.isEmpty || !reads.isEmpty { due = min(due, nextRetry) }
-    if raft.leader == nil, trust.leaderlessSince != nil { due = min(due, trust.nextElection) }
-    if trust.abstainingSince != nil, trust.isTrusted, raft.leader != nil {
-      due = min(due, trust.nextCheck)
+    if raft.leader == nil, abstention.leaderlessSince != nil {
+      due = min(due, abstention.nextElection)
+    }
+    if abstention.abstainingSince != nil, abstention.isTrusted, raft.leader != nil {
+      due = min(due, abstention.nextCheck)
     }
     if isLeader {
       if !store.leases.isEmpty { due = min(due, nextLeaseCheck) }
@@ -189,13 +192,13 @@ package struct DatastoreReplica: Sendable {
 
   /// When to look whether requests must be sent again or have expired. Most are answered long
   /// before, so they share the heartbeats' timer.
-  private var nextRetry: UInt64 {
+  private var nextRetry: Instant {
     let isHeldUp = raft.leader == nil || submissions.retryAt > now || reads.mustAsk
     return isHeldUp ? now + Self.retryDelay : now.nextMultiple(of: electionTimeout / 2)
   }
 
   /// Handles one input. Inputs before one call of `takeEffects` share one append job.
-  package mutating func step(_ input: DatastoreInput, at time: UInt64) {
+  package mutating func step(_ input: DatastoreInput, at time: Instant) {
     guard haltReason == nil else { return }
     now = max(now, time)
     switch input {
@@ -235,13 +238,13 @@ package struct DatastoreReplica: Sendable {
     case .transferLeadership(let target): stepRaft(.transferLeader(to: target))
     case .preferLeader(let leader):
       preferredLeader = leader
-      raft.rely(onWatchOf: leader, at: Time(monotonic: now, stamp: 0))
+      raft.rely(onWatchOf: leader, at: Time(monotonic: now.nanoseconds, stamp: 0))
     case .disk(let isFull):
       if isFull != isDiskFull { peers.nextNotes = now }
       isDiskFull = isFull
     case .trust(let isTrusted): trust(isTrusted)
     case .lostObjects:
-      trust.hasLostObjects = true
+      abstention.hasLostObjects = true
       trust(false)
     }
   }
@@ -285,7 +288,7 @@ package struct DatastoreReplica: Sendable {
   @discardableResult
   mutating func stepRaft(_ input: Input) -> Bool {
     do throws(Rejection) {
-      try raft.step(input, at: Time(monotonic: now, stamp: 0))
+      try raft.step(input, at: Time(monotonic: now.nanoseconds, stamp: 0))
       return true
     } catch {
       return false

@@ -1,3 +1,4 @@
+package import Basics
 package import Datastore
 package import Raft
 
@@ -16,7 +17,7 @@ package enum DatastoreSuccession {
     hardState.commit = log.lastIndex
     var replica = DatastoreReplica(
       raft: Machine.Options(id: 1, seed: 1), store: store, position: position, hardState: hardState,
-      log: log, at: 0)
+      log: log, at: .zero)
     let halt = replica.takeEffects().halt
     return (replica.store, replica.position.index, halt)
   }
@@ -29,8 +30,9 @@ package enum DatastoreSuccession {
   /// revision. A clock that is not set, or is behind, leaves a gap of a billion instead.
   /// - Parameters:
   ///   - known: The last revision that the files have.
-  ///   - milliseconds: The time since 1970.
-  package static func firstRevision(after known: Revision, at milliseconds: Int64) -> Revision {
+  ///   - time: The time of day.
+  package static func firstRevision(after known: Revision, at time: Timestamp) -> Revision {
+    let milliseconds = time.milliseconds
     // The years 2025 to 2255. Later revisions would be too large for many readers of JSON.
     guard (1_735_689_600_000..<9_000_000_000_000).contains(milliseconds),
       Revision(milliseconds) * 1000 > known + 1_000_000
@@ -39,10 +41,10 @@ package enum DatastoreSuccession {
   }
 
   /// Returns what the disk lacks of a store, at the revision with which the new datastore begins.
-  package static func lastFlush(of store: inout Store, at milliseconds: Int64) -> Store.Flush {
+  package static func lastFlush(of store: inout Store, at time: Timestamp) -> Store.Flush {
     var flush = store.takeFlush()
     if !store.isLoading {
-      flush.summary.revision = firstRevision(after: store.revision, at: milliseconds)
+      flush.summary.revision = firstRevision(after: store.revision, at: time)
       flush.summary.compacted = flush.summary.revision
     }
     return flush

@@ -4,23 +4,24 @@
 // applies a request only if its number is the next one. So the node may send its requests again
 // after a change of leader, or if a message was lost: none is applied twice, and none is left out.
 
+import Basics
 import Datastore
 import DequeModule
 import Raft
 
 struct Submissions: Sendable {
-  struct Pending: Sendable {
+  struct Submission: Sendable {
     /// Nil once the caller was answered that its time is up.
     var caller: Caller?
     var request: RequestBatch.Request
-    var deadline: UInt64
+    var deadline: Instant
   }
 
   /// Requests without a number yet.
-  private(set) var waiting: Deque<Pending> = []
+  private(set) var waiting: Deque<Submission> = []
   private(set) var waitingBytes = 0
   /// Requests that were sent and are not applied yet.
-  private(set) var sent: Deque<Pending> = []
+  private(set) var sent: Deque<Submission> = []
   private(set) var sentBytes = 0
   /// The number of the first request in `sent`.
   private(set) var firstSent: UInt64 = 1
@@ -29,11 +30,11 @@ struct Submissions: Sendable {
   /// Whether the leader may lack requests that were sent.
   var mustResend = false
   /// When to ask for a session, if none is open.
-  var sessionDue: UInt64 = 0
+  var sessionDue: Instant = .zero
   /// When requests were last sent again or applied.
-  var lastProgress: UInt64 = 0
+  var lastProgress: Instant = .zero
   /// When to try again after the leader refused requests.
-  var retryAt: UInt64 = 0
+  var retryAt: Instant = .zero
 
   /// The limits of one entry.
   static let maxBatch = (count: 512, bytes: 1 << 20)
@@ -48,17 +49,17 @@ struct Submissions: Sendable {
   var isEmpty: Bool { waiting.isEmpty && sent.isEmpty }
 
   /// Whether something can be sent now.
-  func canSend(at now: UInt64) -> Bool {
+  func canSend(at now: Instant) -> Bool {
     session != nil && now >= retryAt
       && (mustResend || !waiting.isEmpty && sentBytes < Self.maxSentBytes)
   }
 
-  mutating func add(_ pending: Pending) {
+  mutating func add(_ pending: Submission) {
     waiting.append(pending)
     waitingBytes += pending.request.bytes.count
   }
 
-  mutating func opened(session: Index, at now: UInt64) {
+  mutating func opened(session: Index, at now: Instant) {
     self.session = session
     firstSent = 1
     mustResend = !sent.isEmpty
@@ -69,7 +70,7 @@ struct Submissions: Sendable {
   /// applied.
   mutating func close() {
     session = nil
-    sessionDue = 0
+    sessionDue = .zero
   }
 
   /// Removes the requests up to a number, whose results a snapshot has replaced. Returns those who
@@ -86,7 +87,7 @@ struct Submissions: Sendable {
 
   /// Returns the next requests to send: all that were sent before, if they must be sent again, else
   /// some that wait.
-  mutating func nextBatches(node: PeerID, at now: UInt64) -> [RequestBatch] {
+  mutating func nextBatches(node: PeerID, at now: Instant) -> [RequestBatch] {
     guard let session else { return [] }
     var batches: [RequestBatch] = []
     if mustResend {
@@ -97,7 +98,7 @@ struct Submissions: Sendable {
     guard sentBytes < Self.maxSentBytes, !waiting.isEmpty else { return batches }
     let next = RequestBatch(
       node: node, session: session, first: firstSent + UInt64(sent.count), requests: [])
-    var moved: Deque<Pending> = []
+    var moved: Deque<Submission> = []
     while sentBytes < Self.maxSentBytes, let pending = waiting.popFirst() {
       let size = pending.request.bytes.count
       waitingBytes -= size
@@ -109,7 +110,7 @@ struct Submissions: Sendable {
     return batches + split(moved, next)
   }
 
-  private func split(_ requests: Deque<Pending>, _ first: RequestBatch) -> [RequestBatch] {
+  private func split(_ requests: Deque<Submission>, _ first: RequestBatch) -> [RequestBatch] {
     var batches: [RequestBatch] = []
     var batch = first
     var size = 0
@@ -131,7 +132,7 @@ struct Submissions: Sendable {
   }
 
   /// Removes the request with that number, which was applied. Returns its caller.
-  mutating func applied(_ number: UInt64, at now: UInt64) -> Caller? {
+  mutating func applied(_ number: UInt64, at now: Instant) -> Caller? {
     guard number == firstSent, let pending = sent.popFirst() else { return nil }
     firstSent += 1
     sentBytes -= pending.request.bytes.count
@@ -140,7 +141,7 @@ struct Submissions: Sendable {
   }
 
   /// Removes and returns the callers whose time is up.
-  mutating func takeExpired(at now: UInt64) -> [Caller] {
+  mutating func takeExpired(at now: Instant) -> [Caller] {
     var expired: [Caller] = []
     while let first = waiting.first, first.deadline <= now {
       _ = waiting.popFirst()

@@ -39,7 +39,7 @@ package struct AddressLeases: Sendable {
 
   private let succession: Duration
   /// When this node learnt of each grant, by index.
-  private var learnt: [UInt64: Duration] = [:]
+  private var learnt: [UInt64: Instant] = [:]
   package private(set) var held: [Host: AddressGrant] = [:]
   /// The indexes of the grants that it has given up lately.
   package private(set) var released: [UInt64] = []
@@ -48,7 +48,7 @@ package struct AddressLeases: Sendable {
   package init(succession: Duration = Self.succession) { self.succession = succession }
 
   /// Returns the lifetime in whole seconds for an address that is set now; nil if it is too late.
-  package static func lifetime(askedAt start: Duration, now: Duration) -> Int? {
+  package static func lifetime(askedAt start: Instant, now: Instant) -> Int? {
     let seconds = Int((start + lease - now).components.seconds)
     return seconds > 0 ? seconds : nil
   }
@@ -65,7 +65,7 @@ package struct AddressLeases: Sendable {
   /// - Parameter api: the address of the API. All others are those of Services.
   /// - Returns: the addresses to remove before `released` is told to anyone.
   package mutating func renew(
-    _ grants: [AddressGrant], ended: [UInt64], api: Host?, at now: Duration
+    _ grants: [AddressGrant], ended: [UInt64], api: Host?, at now: Instant
   ) -> [Host] {
     learnt = Dictionary(grants.map { ($0.index, learnt[$0.index] ?? now) }) { $1 }
     let lost = held.values.filter { !grants.contains($0) }.sorted { $0.index < $1.index }
@@ -90,12 +90,12 @@ package struct AddressPlacement: Sendable {
   package static let lookInterval: Duration = .milliseconds(250)
 
   /// Since when each holder has failed to renew.
-  private var failing: [NodeID: Duration] = [:]
-  private var renewed: [NodeID: Duration] = [:]
+  private var failing: [NodeID: Instant] = [:]
+  private var renewed: [NodeID: Instant] = [:]
 
   package init() {}
 
-  package mutating func note(_ node: NodeID, hasRenewed: Bool, askedAt start: Duration) {
+  package mutating func note(_ node: NodeID, hasRenewed: Bool, askedAt start: Instant) {
     failing[node] = hasRenewed ? nil : failing[node] ?? start
     if hasRenewed { renewed[node] = start }
   }
@@ -106,7 +106,7 @@ package struct AddressPlacement: Sendable {
   ///   - isDeclined: whether its holder cannot or does not want to keep it.
   package func successors(
     for address: Host, among eligible: [NodeID], isDeclined: Bool, _ state: FailoverState,
-    _ signs: LastContacts, at now: Duration
+    _ signs: LastContacts, at now: Instant
   ) -> [NodeID] {
     let holder = state.holders[address]?.value.node
     if let holder, eligible.contains(holder), !isDeclined {

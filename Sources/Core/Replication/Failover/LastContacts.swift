@@ -1,3 +1,4 @@
+package import Basics
 package import Membership
 
 /// When a control-plane node last knew each machine to be alive.
@@ -6,63 +7,63 @@ package struct LastContacts: Sendable {
   package static let interval: Duration = .seconds(1)
   /// A heartbeat is noted up to a quarter of a second late.
   private static let overdueAfter = Duration.milliseconds(1400)
-  private static let patience = Duration.seconds(2)
+  private static let timeout = Duration.seconds(2)
 
-  private let began: Duration
-  private var heartbeats: [NodeID: Duration] = [:]
-  private var signs: [NodeID: Duration] = [:]
+  private let began: Instant
+  private var heartbeats: [NodeID: Instant] = [:]
+  private var signs: [NodeID: Instant] = [:]
   /// The machines whose kubelet this node has reached at some time. Others may be behind NAT, where
   /// a stopped agent looks like a dead machine.
   package var reachable: Set<NodeID> = []
   /// Only a leader finds machines missing.
   package var missing: MissingNodes = .init()
 
-  package init(at now: Duration) { began = now }
+  package init(at now: Instant) { began = now }
 
-  package mutating func hear(_ node: NodeID, at time: Duration) {
+  package mutating func hear(_ node: NodeID, at time: Instant) {
     heartbeats[node] = time
     note(node, at: time)
   }
 
   /// Notes that the machine was alive, whether or not its agent was.
-  package mutating func note(_ node: NodeID, at time: Duration) {
+  package mutating func note(_ node: NodeID, at time: Instant) {
     signs[node] = max(signs[node] ?? time, time)
     missing.noteSign(of: node, at: time)
   }
 
   /// Returns the time since the last sign; nil if there never was one.
-  package func silence(of node: NodeID, at now: Duration) -> Duration? {
+  package func silence(of node: NodeID, at now: Instant) -> Duration? {
     signs[node].map { now - $0 }
   }
 
   /// Returns for how long the machine is known to have given no sign.
-  package func knownSilence(of node: NodeID, at now: Duration) -> Duration {
+  package func knownSilence(of node: NodeID, at now: Instant) -> Duration {
     now - (signs[node] ?? began)
   }
 
-  package func isAlive(_ node: NodeID, at now: Duration) -> Bool {
-    signs[node].map { now - $0 < Self.patience } ?? false
+  package func isAlive(_ node: NodeID, at now: Instant) -> Bool {
+    signs[node].map { now - $0 < Self.timeout } ?? false
   }
 
   /// Returns whether it is time to look for the machine.
-  package func isOverdue(_ node: NodeID, at now: Duration) -> Bool {
+  package func isOverdue(_ node: NodeID, at now: Instant) -> Bool {
     signs[node].map { now - $0 >= Self.overdueAfter } ?? true
   }
 
   /// Returns whether the last heartbeat is so recent that nobody has to connect to the machine.
-  package func hasFreshHeartbeat(_ node: NodeID, at now: Duration) -> Bool {
+  package func hasFreshHeartbeat(_ node: NodeID, at now: Instant) -> Bool {
     heartbeats[node].map { now - $0 < Self.interval } ?? false
   }
 
-  package func hearsAgent(_ node: NodeID, at now: Duration) -> Bool {
-    heartbeats[node].map { now - $0 < Self.patience } ?? false
+  package func hearsAgent(_ node: NodeID, at now: Instant) -> Bool {
+    heartbeats[node].map { now - $0 < Self.timeout } ?? false
   }
 
   /// Returns whether this node has had a heartbeat of that agent since it started.
   func hasHeard(_ node: NodeID) -> Bool { heartbeats[node] != nil }
 
   /// Returns whether the agent was heard at some time, but not lately.
-  package func missesAgent(_ node: NodeID, at now: Duration) -> Bool {
+  package func missesAgent(_ node: NodeID, at now: Instant) -> Bool {
     hasHeard(node) && !hearsAgent(node, at: now)
   }
 }

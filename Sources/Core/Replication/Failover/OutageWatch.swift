@@ -5,6 +5,7 @@
 //
 // All times are those of one node's monotonic clock. Between nodes only durations travel.
 
+package import Basics
 package import Membership
 
 /// A leader's judgement of which machines are down.
@@ -20,16 +21,16 @@ package struct OutageWatch: Sendable {
 
   /// What each control-plane node that answered says: when each machine was last alive, by the
   /// clock of the node that asked.
-  package typealias Answers = [NodeID: [NodeID: Duration]]
+  package typealias Answers = [NodeID: [NodeID: Instant]]
 
   /// Surveys in a row that found no sign of a machine.
   private struct Streak {
-    var first: Duration
-    var last: Duration
+    var first: Instant
+    var last: Instant
     var count = 1
   }
   private var streaks: [NodeID: Streak] = [:]
-  private var asked: [NodeID: Duration] = [:]
+  private var asked: [NodeID: Instant] = [:]
 
   package init() {}
 
@@ -44,7 +45,7 @@ package struct OutageWatch: Sendable {
   }
 
   /// Returns the control-plane nodes that a survey asks.
-  package static func witnesses(in cluster: Cluster, _ signs: LastContacts, at now: Duration)
+  package static func witnesses(in cluster: Cluster, _ signs: LastContacts, at now: Instant)
     -> [Member]
   {
     let outages = cluster.setup.failover.outages
@@ -53,7 +54,7 @@ package struct OutageWatch: Sendable {
 
   /// Returns the machines to look for now.
   package mutating func suspects(
-    among members: [NodeID], _ state: FailoverState, _ signs: LastContacts, at now: Duration
+    among members: [NodeID], _ state: FailoverState, _ signs: LastContacts, at now: Instant
   ) -> [NodeID] {
     let due = members.filter { node in
       guard signs.isOverdue(node, at: now) else { return false }
@@ -67,8 +68,8 @@ package struct OutageWatch: Sendable {
   /// found, nor for a witness that the asking node has itself looked for in vain.
   /// - Parameter awaited: the witnesses that have neither answered nor failed.
   package static func waits(
-    for awaited: Set<NodeID>, suspects: [NodeID], _ signs: LastContacts, from start: Duration,
-    to now: Duration
+    for awaited: Set<NodeID>, suspects: [NodeID], _ signs: LastContacts, from start: Instant,
+    to now: Instant
   ) -> Bool {
     let silent = suspects.filter { signs.knownSilence(of: $0, at: now) >= now - start }
     return !silent.isEmpty && !awaited.isSubset(of: silent)
@@ -78,7 +79,7 @@ package struct OutageWatch: Sendable {
   /// - Returns: whether they suffice to say that a machine gave no sign: they are those of a
   ///   majority, and of every control-plane node whose agent is heard.
   package static func absorb(
-    _ answers: Answers, into signs: inout LastContacts, _ cluster: Cluster, at now: Duration
+    _ answers: Answers, into signs: inout LastContacts, _ cluster: Cluster, at now: Instant
   ) -> Bool {
     for (node, time) in answers.values.joined() { signs.note(node, at: time) }
     let voters = cluster.voters
@@ -94,7 +95,7 @@ package struct OutageWatch: Sendable {
   ///   silent since this node started.
   package mutating func judge(
     _ suspects: [NodeID], _ answers: Answers, _ signs: inout LastContacts, in cluster: Cluster,
-    unready: Set<NodeID>, from start: Duration, to now: Duration
+    unready: Set<NodeID>, from start: Instant, to now: Instant
   ) -> [NodeID] {
     let suffices = Self.absorb(answers, into: &signs, cluster, at: now)
     // After a pause of this node, what it knows is old.

@@ -1,3 +1,5 @@
+package import Basics
+
 /// How long a node keeps the address of a Service that no majority confirms.
 ///
 /// Every node forwards such an address to the same pods, so two holders do little harm, and none
@@ -13,19 +15,19 @@ package struct ServiceAddressHold: Sendable {
   static let lapse = Duration.seconds(2)
 
   /// When a majority last confirmed the grant; nil if none has since the agent started.
-  package private(set) var confirmed: Duration?
-  private var extended: Duration
+  package private(set) var confirmed: Instant?
+  private var extended: Instant
 
   /// Begins with an address that the kernel has now.
-  package init(at now: Duration) { extended = now }
+  package init(at now: Instant) { extended = now }
 
-  package mutating func confirm(at now: Duration) {
+  package mutating func confirm(at now: Instant) {
     confirmed = now
     extended = now
   }
 
   /// Returns whether the leader has stopped renewing it, so that the holder has to look itself.
-  package func hasLapsed(at now: Duration) -> Bool {
+  package func hasLapsed(at now: Instant) -> Bool {
     confirmed.map { now - $0 >= Self.lapse } ?? true
   }
 
@@ -33,7 +35,7 @@ package struct ServiceAddressHold: Sendable {
   /// - Parameters:
   ///   - isGranted: what a majority has just said; nil if none answers.
   ///   - isClaimed: whether another machine has announced the address on the link.
-  package mutating func extend(isGranted: Bool?, isClaimed: Bool, at now: Duration) -> Bool {
+  package mutating func extend(isGranted: Bool?, isClaimed: Bool, at now: Instant) -> Bool {
     // After a long pause the kernel has removed it, and a successor is likely.
     let hasExpired = now - extended >= .seconds(Self.lifetime)
     guard isGranted ?? (!isClaimed && !hasExpired) else { return false }

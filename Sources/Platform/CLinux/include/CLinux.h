@@ -33,7 +33,7 @@ int clinux_stat_path(const char *path, int follows, struct clinux_file *out);
 // fstat(2).
 int clinux_stat_descriptor(int descriptor, struct clinux_file *out);
 
-// What a copy of a folder needs to know of an entry.
+// What a copy of a directory needs to know of an entry.
 struct clinux_entry {
   uint64_t device, inode, links, special_device;
   int64_t size, modified_seconds, modified_nanoseconds, changed_seconds, changed_nanoseconds;
@@ -41,10 +41,10 @@ struct clinux_entry {
 };
 
 // fstatat(2), which follows no link. An empty name stands for the descriptor itself.
-int clinux_stat_entry(int folder, const char *name, struct clinux_entry *out);
+int clinux_stat_entry(int directory, const char *name, struct clinux_entry *out);
 
 // utimensat(2), which follows no link: sets the time of modification.
-int clinux_set_modified(int folder, const char *name, int64_t seconds, int64_t nanoseconds);
+int clinux_set_modified(int directory, const char *name, int64_t seconds, int64_t nanoseconds);
 
 // FICLONE of ioctl(2): has a file share the blocks of another one.
 int clinux_clone(int from, int to);
@@ -85,7 +85,7 @@ int clinux_watch_process(pid_t process);
 // Returns whether a child has ended. It is not reaped, so its process and group ids are not reused.
 int clinux_child_ended(pid_t child);
 
-// renameat2(2): exchanges two files or folders atomically.
+// renameat2(2): exchanges two files or directories atomically.
 int clinux_exchange(const char *one, const char *other);
 
 // Installs a handler for the signals that a damaged file can cause: SIGSEGV, SIGBUS, and SIGABRT

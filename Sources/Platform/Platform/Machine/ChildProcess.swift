@@ -8,7 +8,8 @@ import PlainText
 package enum ChildProcess {
   /// What a child shares with this process.
   package enum Separation {
-    /// The folder, the process group and the descriptors that are not replaced. PATH is searched.
+    /// The directory, the process group and the descriptors that are not replaced. PATH is
+    /// searched.
     case none
     /// Nothing: it runs in "/" in a process group of its own. `openFiles` is its limit; 0 for that
     /// of this process. `errors` is its standard error; nil for its output.

@@ -53,9 +53,9 @@ package enum LocalMachine {
     try await read(path) { try PathReader.text(of: $0) }
   }
 
-  /// Returns the sorted names in a folder; none if it is not there.
-  package static func names(in folder: String) async throws -> [String] {
-    try await read(folder) { try PathReader.names(in: $0) }
+  /// Returns the sorted names in a directory; none if it is not there.
+  package static func names(in directory: String) async throws -> [String] {
+    try await read(directory) { try PathReader.names(in: $0) }
   }
 
   /// Returns the metadata of a file.

@@ -20,9 +20,9 @@ struct LowPriorityCommand {
 
   /// The program's words travel in a variable, since systemd-run of some releases replaces what
   /// follows a dollar sign.
-  init(_ program: [String], in folder: String) {
+  init(_ program: [String], in directory: String) {
     let script =
-      "echo 200 >/proc/self/oom_score_adj; cd \(shellQuoted(folder)) && exec "
+      "echo 200 >/proc/self/oom_score_adj; cd \(shellQuoted(directory)) && exec "
       + program.map(shellQuoted).joined(separator: " ")
     words = Self.scope + ["sh", "-c", "eval \"`printenv JOB_SCRIPT`\""]
     variables = ["JOB_SCRIPT": script, "TZ": "UTC", "LC_ALL": "C"]

@@ -15,7 +15,7 @@ package enum PathReader {
     return nil
   }
 
-  /// Returns whether there is a file, a folder or a link.
+  /// Returns whether there is a file, a directory or a link.
   package static func exists(_ path: String) throws(Failure) -> Bool { try status(of: path) != nil }
 
   /// Returns nil if there is no such file.
@@ -30,10 +30,10 @@ package enum PathReader {
     return String(decoding: bytes, as: UTF8.self)
   }
 
-  /// Returns the sorted names in a folder; none if it is not there.
-  package static func names(in folder: String) throws(Failure) -> [String] {
-    guard let stream = opendir(folder) else {
-      try requireAbsence(of: folder)
+  /// Returns the sorted names in a directory; none if it is not there.
+  package static func names(in directory: String) throws(Failure) -> [String] {
+    guard let stream = opendir(directory) else {
+      try requireAbsence(of: directory)
       return []
     }
     defer { closedir(stream) }
@@ -46,7 +46,7 @@ package enum PathReader {
       if name != ".", name != ".." { names.append(name) }
       errno = 0
     }
-    if errno != 0 { try requireAbsence(of: folder) }
+    if errno != 0 { try requireAbsence(of: directory) }
     return names.sorted()
   }
 

@@ -19,8 +19,8 @@ package struct ProgramOptions: Sendable {
   package var onStart: @Sendable (Int32) -> Void = { _ in }
   /// Gets the standard error so far, at least every 100 ms, and returns whether to end the program.
   package var mustStop: @Sendable ([UInt8]) -> Bool = { _ in false }
-  /// The folder in which it runs as `LowPriorityCommand`; nil for an ordinary program.
-  package private(set) var bulkFolder: String?
+  /// The directory in which it runs as `LowPriorityCommand`; nil for an ordinary program.
+  package private(set) var bulkDirectory: String?
 
   /// - Parameter inheritsEnvironment: whether it gets this process's variables, except PATH.
   package init(
@@ -34,16 +34,18 @@ package struct ProgramOptions: Sendable {
   }
 
   /// For what takes a moment on a server, and minutes on a small board with a slow card.
-  package static let patient: ProgramOptions = .init(limit: .seconds(300))
+  package static let longTimeout: ProgramOptions = .init(limit: .seconds(300))
   /// The limit for work whose time grows with the data.
   package static let longest: Duration = .seconds(86_400)
 
   /// For a program that goes through whole volumes, and so runs with a low priority.
-  package static func bulk(in folder: String = "/", limit: Duration = longest, input: String = "")
+  package static func bulk(
+    in directory: String = "/", limit: Duration = longest, input: String = ""
+  )
     -> Self
   {
     var options = Self(input: input, limit: limit)
-    options.bulkFolder = folder
+    options.bulkDirectory = directory
     options.grace = .seconds(5)
     return options
   }

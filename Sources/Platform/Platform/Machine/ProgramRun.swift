@@ -50,7 +50,7 @@ struct ProgramRun: Sendable {
 
   /// Returns nil, with errno set, if it cannot be started.
   private func start(output: Descriptor, errors: Descriptor) -> Int32? {
-    let bulk = options.bulkFolder.map { LowPriorityCommand(words, in: $0) }
+    let bulk = options.bulkDirectory.map { LowPriorityCommand(words, in: $0) }
     let command = bulk?.words ?? words
     guard let program = command[0].contains("/") ? command[0] : SystemAccess().find(command[0])
     else {

@@ -43,8 +43,8 @@ package struct SystemAccess: MachineAccess {
   }
 
   package func find(_ program: String) -> String? {
-    let folders = ChildProcess.searchPath.trimmingPrefix("PATH=").split(separator: ":")
-    return folders.map { "\($0)/\(program)" }.first { access($0, X_OK) == 0 }
+    let directories = ChildProcess.searchPath.trimmingPrefix("PATH=").split(separator: ":")
+    return directories.map { "\($0)/\(program)" }.first { access($0, X_OK) == 0 }
   }
 
   package func space(at path: String) throws -> DiskSpace {

@@ -21,7 +21,7 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case forgetsDoubt
   /// Members remember nothing of one another, so an old copy or a short log goes unnoticed.
   case forgetsPromises
-  /// The same, but only for a node whose log was cut short.
+  /// Members remember nothing of a node whose log was cut short.
   case trustsShortLog
   /// Members do not compare their objects.
   case comparesNothing

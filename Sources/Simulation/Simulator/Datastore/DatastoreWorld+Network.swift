@@ -141,7 +141,7 @@ extension DatastoreWorld {
   private func acknowledge(_ jobs: ArraySlice<AppendJob>, _ place: Int) {
     for job in jobs {
       for message in job.released { send(message, from: place) }
-      nodes[place].replica?.step(.appended(job.ack), at: now)
+      nodes[place].replica?.step(.appended(job.ack), at: instant)
     }
   }
 

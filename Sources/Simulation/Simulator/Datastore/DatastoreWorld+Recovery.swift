@@ -1,5 +1,6 @@
 // How a simulated datastore recovers from its faults, and the laws for all that clients saw.
 
+import Basics
 import Datastore
 import Linearizability
 import Raft
@@ -35,7 +36,7 @@ extension DatastoreWorld {
     if !run(for: limit, until: { nodes.allSatisfy { $0.replica?.store.leases.isEmpty ?? true } }) {
       fail("leases do not end")
     }
-    if !run(for: DatastoreReplica.timeLimit + second, until: { calls.isEmpty }) {
+    if !run(for: DatastoreReplica.timeLimit.nanoseconds + second, until: { calls.isEmpty }) {
       fail("\(calls.count) requests are not answered")
     }
     for place in nodes.indices { compareAll(place) }

@@ -74,7 +74,7 @@ extension DatastoreWorld {
     guard var export, violation == nil else { return }
     let records = SimulatedRecords(export.records)
     var flush = DatastoreSuccession.lastFlush(
-      of: &export.store, at: NodeClock.wall(at: now).milliseconds)
+      of: &export.store, at: NodeClock.wall(at: now))
     if bug == .reusesRevisions {
       flush.summary.revision = export.store.revision
       flush.summary.compacted = export.store.revision

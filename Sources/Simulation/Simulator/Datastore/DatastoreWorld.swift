@@ -3,6 +3,7 @@
 // It runs in a `World`, where each node's membership drives it, or alone. Alone, it gets random
 // roles, also such as the membership would never assign, and runs many more seeds in the same time.
 
+import Basics
 import Datastore
 import Raft
 import Replication
@@ -80,6 +81,8 @@ final class DatastoreWorld {
   unowned let world: World?
   var dice: SplitMix64
   var now: UInt64 = 1
+  /// `now`, as the replicas take it.
+  var instant: Instant { Instant(nanoseconds: now) }
   var events = EventQueue<() -> Void>()
   var nodes: [Node] = []
   /// The links from each node (first index) to each other one.
@@ -214,7 +217,7 @@ final class DatastoreWorld {
       let store = try Store(disk: records, summary: records.state.summary)
       nodes[place].replica = DatastoreReplica(
         raft: options, store: store, position: position, hardState: nodes[place].log.hardState,
-        log: nodes[place].log, at: now)
+        log: nodes[place].log, at: instant)
       note("\(place + 1) starts at \(position.index), \(position.configuration)")
     } catch {
       return fail("\(place + 1) cannot start: \(error)")
@@ -228,12 +231,12 @@ final class DatastoreWorld {
     nodes[place].nextTimer = .max
     nodes[place].isBlocked = false
     compareAll(place)
-    for input in firstInputs(place) { nodes[place].replica?.step(input, at: now) }
+    for input in firstInputs(place) { nodes[place].replica?.step(input, at: instant) }
     run(place)
   }
 
   private func firstInputs(_ place: Int) -> [DatastoreInput] {
-    let wiring = world?.nodes[place].running?.wiring
+    let wiring = world?.nodes[place].running?.coordinator
     if wiring?.isDoubtful == true { nodes[place].isDoubtful = true }
     let known = wiring?.firstInputs ?? [.roles(nodes[place].roles)]
     guard nodes[place].isDoubtful else { return known }
@@ -276,7 +279,7 @@ final class DatastoreWorld {
     if mustHold(place) {
       return hold(place) { [unowned self] in self.input(input, to: place, waits: true) }
     }
-    nodes[place].replica?.step(input, at: now)
+    nodes[place].replica?.step(input, at: instant)
     guard waits || dice.chance(percent: 10) else { return run(place) }
     guard !nodes[place].willRun else { return }
     nodes[place].willRun = true
@@ -288,7 +291,7 @@ final class DatastoreWorld {
     nodes[place].willRun = false
     // Taken out, because a use in place would copy it.
     guard violation == nil, var replica = nodes[place].replica.take() else { return }
-    if replica.deadline <= now { replica.step(.tick, at: now) }
+    if replica.deadline <= instant { replica.step(.tick, at: instant) }
     let effects = replica.takeEffects()
     if !replica.raft.abstains, world == nil || nodes[place].jobs.isEmpty {
       nodes[place].isDoubtful = false
@@ -319,9 +322,10 @@ final class DatastoreWorld {
       }
       call.wasRead(isCurrent)
     }
-    guard effects.deadline < nodes[place].nextTimer else { return }
-    nodes[place].nextTimer = effects.deadline
-    after(max(now, effects.deadline) - now, on: place) { [unowned self] in
+    let deadline = effects.deadline.nanoseconds
+    guard deadline < nodes[place].nextTimer else { return }
+    nodes[place].nextTimer = deadline
+    after(max(now, deadline) - now, on: place) { [unowned self] in
       nodes[place].nextTimer = .max
       run(place)
     }
@@ -333,9 +337,9 @@ final class DatastoreWorld {
     if bug == .overlooksHangingSyncs, has(.hangingSyncs, place) { progress.condition = .fit }
     guard progress != nodes[place].progress || now >= nodes[place].nextReport else { return }
     nodes[place].progress = progress
-    nodes[place].nextReport = now + DatastoreProgress.interval
+    nodes[place].nextReport = now + DatastoreProgress.interval.nanoseconds
     world.post(.datastore(progress), to: world.nodes[place])
-    guard let roles = world.nodes[place].running?.wiring.follow(progress) else { return }
+    guard let roles = world.nodes[place].running?.coordinator.follow(progress) else { return }
     after(0, on: place) { [unowned self] in input(.roles(roles), to: place) }
   }
 

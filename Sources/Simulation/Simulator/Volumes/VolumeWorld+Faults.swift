@@ -25,7 +25,7 @@ extension VolumeWorld {
       for place in target[volume, default: []].indices where dice.chance(percent: 40) {
         target[volume]?[place].isIntact = false
       }
-      life.struck[volume] = cluster.lastIndex
+      workload.struck[volume] = cluster.lastIndex
     case 7 where dice.chance(percent: 30): loseRepository(of: volume)
     case 8:
       for name in application.volumes {
@@ -33,16 +33,16 @@ extension VolumeWorld {
         backup.order = .init(incarnation: 2, round: cluster.lastIndex)
         target[name, default: []].append(SimulatedSnapshot(backup: backup, version: -1, round: nil))
       }
-    case 9: life.rottenShares[volume] = dice.below(BackupJobContext.shareCount) + 1
+    case 9: workload.rottenShares[volume] = dice.below(BackupJobContext.shareCount) + 1
     default: break
     }
   }
 
   private func loseRepository(of volume: String) {
     target[volume] = nil
-    life.struck[volume] = cluster.lastIndex
-    life.rottenShares[volume] = nil
-    life.failedTrials[volume] = nil
+    workload.struck[volume] = cluster.lastIndex
+    workload.rottenShares[volume] = nil
+    workload.failedTrials[volume] = nil
   }
 
   /// Moves or restores an application's volumes, or cancels that.

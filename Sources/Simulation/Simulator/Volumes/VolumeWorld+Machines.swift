@@ -10,10 +10,10 @@ import Raft
 /// A node of a `VolumeWorld`.
 final class VolumeMachine {
   /// A job that has begun.
-  final class Work {
+  final class RunningJob {
     let job: VolumeJob
     /// Each returns why it has failed.
-    var steps: [(Work) -> String?] = []
+    var steps: [(RunningJob) -> String?] = []
     var result = VolumeJobResult()
     var hangsUntil: Int64 = 0
 
@@ -25,9 +25,9 @@ final class VolumeMachine {
   /// Until then, its disk has room neither for a copy nor for another volume.
   var fullUntil: Int64 = 0
   /// The versions on its disk: by volumes, and of what arrives also by groups.
-  var folders: [String: Int] = [:]
+  var directories: [String: Int] = [:]
   var arriving: [UInt64: [String: Int]] = [:]
-  var jobs: [Work] = []
+  var jobs: [RunningJob] = []
 
   init(_ id: NodeID) { self.id = id }
 
@@ -44,7 +44,7 @@ struct SimulatedSnapshot {
 }
 
 extension VolumeWorld {
-  private typealias Step = (VolumeMachine.Work) -> String?
+  private typealias Step = (VolumeMachine.RunningJob) -> String?
 
   private func machine(_ id: NodeID) -> VolumeMachine? {
     machines.first { $0.id == id && $0.offUntil == nil }
@@ -52,8 +52,9 @@ extension VolumeWorld {
 
   /// Returns nil while a job runs.
   func answer(_ errand: Errand) -> ChangeOutcome? {
-    if case .volume(.findFolder(let volume, let id)) = errand, let machine = machine(id) {
-      return .answered(machine.folders[volume] == nil ? .noFolder : .folder(path: "/" + volume))
+    if case .volume(.findDirectory(let volume, let id)) = errand, let machine = machine(id) {
+      return .answered(
+        machine.directories[volume] == nil ? .noDirectory : .directory(path: "/" + volume))
     }
     guard case .volume(.volumeJob(let job, let id)) = errand, let machine = machine(id) else {
       return .failed(.other("it does not answer"))
@@ -82,8 +83,8 @@ extension VolumeWorld {
     }
   }
 
-  private func begin(_ job: VolumeJob, on machine: VolumeMachine) -> VolumeMachine.Work {
-    let work = VolumeMachine.Work(job)
+  private func begin(_ job: VolumeJob, on machine: VolumeMachine) -> VolumeMachine.RunningJob {
+    let work = VolumeMachine.RunningJob(job)
     switch job {
     case .saveCluster(let round):
       work.steps = [saveCluster(in: round)]
@@ -100,7 +101,7 @@ extension VolumeWorld {
     case .retire(let volume, _):
       let state = cluster.setup.volumes
       if state.transfers[volume] == nil, state.placements[volume]?.value.node != machine.name {
-        machine.folders[volume] = nil
+        machine.directories[volume] = nil
       }
     case .receive: fail("a transfer has no group")
     }
@@ -117,11 +118,11 @@ extension VolumeWorld {
     switch (stage, transfer.origin) {
     case (.installing, _):
       if let version = machine.arriving[group]?.removeValue(forKey: volume) {
-        machine.folders[volume] = version
+        machine.directories[volume] = version
       }
     case (.copying, .backup(let id)):
-      let original = life.trials[volume] ?? volume
-      guard life.rottenShares[original] == nil,
+      let original = workload.trials[volume] ?? volume
+      guard workload.rottenShares[original] == nil,
         let snapshot = target[original]?.first(where: { $0.backup.id == id && $0.isIntact })
       else {
         // A node of release 0.5.0 names no repository.
@@ -131,7 +132,9 @@ extension VolumeWorld {
       }
       machine.arriving[group, default: [:]][volume] = snapshot.version
     case (_, .node(let source)) where stage == .copying || bug != .noLastPass:
-      guard let version = self.machine(source)?.folders[volume] else { return "nothing is sent" }
+      guard let version = self.machine(source)?.directories[volume] else {
+        return "nothing is sent"
+      }
       machine.arriving[group, default: [:]][volume] = version
     default: break
     }
@@ -143,8 +146,8 @@ extension VolumeWorld {
     let volumes = kubernetes.volumeNames
     let targetIndex = cluster.setup.backupTargetIndex
     return { [unowned self] work in
-      if targetIndex == cluster.setup.backupTargetIndex, round >= life.clusterBackup.round {
-        life.clusterBackup = (round, volumes)
+      if targetIndex == cluster.setup.backupTargetIndex, round >= workload.clusterBackup.round {
+        workload.clusterBackup = (round, volumes)
       }
       work.result.saved = [data]
       return nil
@@ -152,21 +155,21 @@ extension VolumeWorld {
   }
 
   private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {
-    let terms = BackupJobContext(for: names, round: round, in: cluster, at: wallTime)
+    let context = BackupJobContext(for: names, round: round, in: cluster, at: wallTime)
     let isLive = machine.fullUntil > now || hasFaults && dice.chance(percent: 50)
     let kind: SavedData.Kind = isLive ? .live : .consistent
     var group = bug == .companionsAreIgnored ? [] : names
-    if bug == .optedOutHoldsBack, life.application.volumes.contains(names[0]) {
-      group = life.application.volumes
+    if bug == .optedOutHoldsBack, workload.application.volumes.contains(names[0]) {
+      group = workload.application.volumes
     }
-    let paused = machine.folders
+    let paused = machine.directories
     // The leader recognizes a group by its time, so the jobs of one tick differ in that.
     let offset = Int64(machine.id.rawValue) * 100 + Int64(machine.jobs.count % 100)
     let time = Timestamp(milliseconds: wallTime.milliseconds + offset)
     let targetIndex = cluster.setup.backupTargetIndex
     let saves = names.map { name -> Step in
       var backup = StoredBackup("\(dice.next())", of: name, by: cluster.id.description, at: time)
-      backup.order = bug == .orderByClock ? nil : terms.order
+      backup.order = bug == .orderByClock ? nil : context.order
       backup.kind = kind
       backup.companions = group.filter { $0 != name }
       return { [unowned self] work in
@@ -175,26 +178,26 @@ extension VolumeWorld {
         // A job goes on writing to the target with which it began.
         let isCurrent = targetIndex == cluster.setup.backupTargetIndex
         work.result.saved.append(
-          isCurrent ? store(snapshot, terms) : SavedData(name, at: backup.time))
+          isCurrent ? store(snapshot, context) : SavedData(name, at: backup.time))
         return nil
       }
     }
     return saves + [
       { [unowned self] _ in
-        if terms.isThinningDue, targetIndex == cluster.setup.backupTargetIndex {
-          thinOut(names, terms)
+        if context.isThinningDue, targetIndex == cluster.setup.backupTargetIndex {
+          thinOut(names, context)
         }
         return nil
       }
     ]
   }
 
-  private func store(_ new: SimulatedSnapshot, _ terms: BackupJobContext) -> SavedData {
+  private func store(_ new: SimulatedSnapshot, _ context: BackupJobContext) -> SavedData {
     let name = new.backup.volume
     var data = SavedData(name, at: new.backup.time, new.backup.kind, reason: "no room")
     data.checked = data.time
-    data.loss = terms.loss(in: name, having: target[name, default: []].map(\.backup)) ?? ""
-    readShares(of: name, in: new.round ?? 0, terms)
+    data.loss = context.loss(in: name, having: target[name, default: []].map(\.backup)) ?? ""
+    readShares(of: name, in: new.round ?? 0, context)
     for (place, old) in target[name, default: []].enumerated()
     where !old.isIntact && old.backup.damaged == nil {
       target[name]?[place].backup.damaged = data.time
@@ -205,7 +208,7 @@ extension VolumeWorld {
     return data
   }
 
-  private func thinOut(_ names: [String], _ terms: BackupJobContext) {
+  private func thinOut(_ names: [String], _ context: BackupJobContext) {
     let before = [false, true].map { newestRound(of: names, onlyConsistent: $0) }
     var own: [String: [StoredBackup]] = [:]
     for var backup in names.flatMap({ target[$0] ?? [] }).map(\.backup)
@@ -213,7 +216,7 @@ extension VolumeWorld {
       if bug == .thinningIgnoresKind { backup.kind = .live }
       own[backup.volume, default: []].append(backup)
     }
-    for (name, surplus) in terms.surplus(among: own) {
+    for (name, surplus) in context.surplus(among: own) {
       target[name]?.removeAll { surplus.map(\.id).contains($0.backup.id) }
       counts["thinned", default: 0] += surplus.count
     }

@@ -18,7 +18,7 @@ extension VolumeWorld {
     for rows in Array(kubernetes.pods).groups(of: list.volumes, by: \.claim) {
       let names = rows.map(\.volume)
       // A backup that a fault has taken is a broken promise of the target's.
-      guard names.allSatisfy({ life.struck[$0] ?? 0 < max(1, setup.savedRound(of: $0)) }) else {
+      guard names.allSatisfy({ workload.struck[$0] ?? 0 < max(1, setup.savedRound(of: $0)) }) else {
         continue
       }
       var all: [String: [StoredBackup]] = [:]
@@ -38,7 +38,7 @@ extension VolumeWorld {
       return
     }
     for row in list.volumes
-    where row.backup != nil && !life.clusterBackup.volumes.contains(row.volume) {
+    where row.backup != nil && !workload.clusterBackup.volumes.contains(row.volume) {
       fail("the list has a backup of \(row.claim), and the cluster's backup lacks that claim")
     }
   }
@@ -52,7 +52,7 @@ extension VolumeWorld {
     else {
       return fail("the list has round \(promised) for \(row.claim), and a restore brings \(round)")
     }
-    guard round == promised, !life.disturbedRounds.contains(round) else {
+    guard round == promised, !workload.disturbedRounds.contains(round) else {
       counts["brought no older backup", default: 0] += 1
       return
     }
@@ -71,8 +71,9 @@ extension VolumeWorld {
   /// A round with two leaders may also end without the jobs that one of them began.
   private func isUnrecorded(_ round: UInt64, of volume: String) -> Bool {
     let unfinished = cluster.setup.lastRound?.unfinished[volume]?.round ?? 0
-    return round == cluster.setup.volumes.openRound?.index || life.disturbedRounds.contains(round)
-      || round <= max(unfinished, life.suspended[volume] ?? 0)
+    return round == cluster.setup.volumes.openRound?.index
+      || workload.disturbedRounds.contains(round)
+      || round <= max(unfinished, workload.suspended[volume] ?? 0)
   }
 
   // MARK: What the log cannot follow
@@ -80,16 +81,16 @@ extension VolumeWorld {
   /// Notes a change of the leader or of its clock.
   func disturbRounds() {
     let unfinished = cluster.setup.lastRound?.unfinished.values.map(\.round) ?? []
-    life.disturbedRounds.formUnion(unfinished)
-    if let open = cluster.setup.volumes.openRound { life.disturbedRounds.insert(open.index) }
+    workload.disturbedRounds.formUnion(unfinished)
+    if let open = cluster.setup.volumes.openRound { workload.disturbedRounds.insert(open.index) }
   }
 
   /// Notes that a volume, and those of its last backup, get no backups during its transfer.
   func suspendBackups(for transfer: VolumeTransfer) {
     let saved = cluster.setup.volumes.saved
-    life.suspended[transfer.volume] = cluster.lastIndex
+    workload.suspended[transfer.volume] = cluster.lastIndex
     for (name, data) in saved where data.value.time == saved[transfer.volume]?.value.time {
-      life.suspended[name] = cluster.lastIndex
+      workload.suspended[name] = cluster.lastIndex
     }
   }
 }

@@ -48,7 +48,7 @@ package final class VolumeWorld {
   var hasFaults = false
   /// Whether the faults are over, and one dump command hangs for good.
   var isEnding = false
-  var life = VolumeWorkload()
+  var workload = VolumeWorkload()
   var cluster = Cluster()
   var kubernetes = VolumeObjects()
   var target: [String: [SimulatedSnapshot]] = [:]
@@ -82,8 +82,10 @@ package final class VolumeWorld {
     requireOwnFates()
   }
 
+  var instant: Instant { Instant.zero + .seconds(now) }
+
   var wallTime: Timestamp {
-    Timestamp(milliseconds: (1_800_000_000 + now + life.skippedTime + clockError) * 1000)
+    Timestamp(seconds: 1_800_000_000 + now + workload.skippedTime + clockError)
   }
 
   func fail(_ text: String) { violation = violation ?? "after \(now) s, \(text)" }
@@ -115,9 +117,9 @@ package final class VolumeWorld {
     for machine in machines { kubernetes.store(Node(named: machine.name)) }
     for name in applications.flatMap(\.volumes) {
       kubernetes.addVolume(name, on: machines[1].name)
-      machines[1].folders[name] = 0
+      machines[1].directories[name] = 0
     }
-    for claim in life.claims.keys.sorted() { makeVolume(for: claim) }
+    for claim in workload.claims.keys.sorted() { makeVolume(for: claim) }
     electLeader()
     // Backups are turned on once the applications run.
     run(for: 6 * Self.tick)
@@ -160,7 +162,7 @@ package final class VolumeWorld {
     runChangingPod()
     let situation = Situation(
       cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: LastContacts(at: .zero),
-      now: .seconds(now), wallTime: wallTime)
+      now: instant, wallTime: wallTime)
     for place in controllers.indices {
       underWay += controllers[place].pass(in: situation, isConfirmed: true).map { (place, $0) }
     }
@@ -168,7 +170,7 @@ package final class VolumeWorld {
       let isLate = hasFaults && dice.chance(percent: 10)
       let outcome = isLate ? nil : carryOut(change.steps[0])
       if let controller, let outcome {
-        controllers[controller].finish(change, with: outcome, at: .seconds(now))
+        controllers[controller].finish(change, with: outcome, at: instant)
       } else if isLate || controller != nil {
         underWay.append((controller, change))
       }
@@ -196,12 +198,12 @@ package final class VolumeWorld {
       let machine = machines.first(where: { $0.name == pod.spec.nodeName && $0.offUntil == nil })
     else { return }
     if pod.metadata.isEnding, dice.chance(percent: 60) { return kubernetes.remove(pod) }
-    let found = application.volumes.map { machine.folders[$0] }
+    let found = application.volumes.map { machine.directories[$0] }
     guard found.allSatisfy({ $0 == application.version }) else {
       return fail(
         "\(application.name) finds \(found) on \(machine.name), and not \(application.version)")
     }
     application.version = Int(now)
-    for volume in application.volumes { machine.folders[volume] = application.version }
+    for volume in application.volumes { machine.directories[volume] = application.version }
   }
 }

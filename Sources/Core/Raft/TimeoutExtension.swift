@@ -5,7 +5,7 @@
 ///
 /// Each delay adds one timeout, which wears off within ten. The first one does not count, so a
 /// single pause does not slow down the next failover. The sum stays below twice the longest delay.
-struct Patience: Sendable {
+struct TimeoutExtension: Sendable {
   /// The number of timeouts within which one delay is forgotten.
   private static let memory: UInt64 = 10
   /// The most timeouts that are added.
@@ -49,7 +49,7 @@ extension Machine {
     return max(end.addingSaturated(max(extraTimeout, watched)), graceEnd ?? 0)
   }
 
-  /// Whether this follower has kept its silent leader only out of patience.
+  /// Whether this follower has kept its silent leader only because its timeout is extended.
   package var isLeaderOverdue: Bool {
     role == .follower && leader != nil && timerAge > 2 * options.electionTimeout
   }
@@ -87,6 +87,7 @@ extension Machine {
   mutating func noteSilence(since start: UInt64) {
     let silence = now.monotonic - start
     guard options.adaptsToLoad, silence > longSilence else { return }
-    patience.note(delay: silence - min(silence, options.heartbeatInterval), at: now.monotonic)
+    timeoutExtension.note(
+      delay: silence - min(silence, options.heartbeatInterval), at: now.monotonic)
   }
 }

@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@Suite struct PatienceTests {
+@Suite struct TimeoutExtensionTests {
   private static let timeout: UInt64 = 100
 
   private func group(adapts: Bool = true) throws -> Group {
@@ -86,7 +86,7 @@ import Testing
     #expect(try failover(&group) <= 310)
   }
 
-  @Test("A leader grows patient with slow followers")
+  @Test("A leader extends its timeout for slow followers")
   func slowFollowers() throws {
     var group = try group()
     for silence: UInt64 in [75, 75, 75, 75, 150, 150, 300, 300] {

@@ -6,7 +6,7 @@ package import Basics
 /// A step in the replacement of the Kubernetes CA.
 package struct CARotation: Hashable, Sendable {
   package enum Stage: UInt8, Sendable, CaseIterable {
-    /// Both authorities are trusted, and the previous one signs.
+    /// Both CAs are trusted, and the previous one signs.
     case trusted = 1
     /// Both are trusted, and the new one signs.
     case signing = 2
@@ -24,7 +24,7 @@ package struct CARotation: Hashable, Sendable {
   }
 
   package var stage: Stage
-  /// The SHA-256 of the DER of the new and the previous authority's certificate.
+  /// The SHA-256 of the DER of the new and the previous CA's certificate.
   package var certificate: Digest
   package var previous: Digest
   /// When the new certificate expires.

@@ -38,33 +38,34 @@ extension VolumeWorld {
 
   /// Does one thing that a user does.
   func live() {
-    guard let claim = dice.pick(life.claims.keys.sorted()), let volume = life.claims[claim] else {
+    guard let claim = dice.pick(workload.claims.keys.sorted()), let volume = workload.claims[claim]
+    else {
       return
     }
     let action: String
     switch dice.below(20 as Int) {
     case 0...3:
       action = "opted out or in"
-      life.suspended[volume] = cluster.lastIndex
+      workload.suspended[volume] = cluster.lastIndex
       kubernetes.toggleBackups(of: volume)
     case 4, 5:
       action = "joined or left"
-      let mounted = Set(life.application.volumes).symmetricDifference([volume])
-      life.application.volumes = mounted.sorted()
+      let mounted = Set(workload.application.volumes).symmetricDifference([volume])
+      workload.application.volumes = mounted.sorted()
       endChangingPod()
     case 6:
       action = "made anew"
-      life.application.volumes.removeAll { $0 == volume }
+      workload.application.volumes.removeAll { $0 == volume }
       kubernetes.removeVolume(volume)
       makeVolume(for: claim)
       endChangingPod()
     case 7...9:
       action = "scaled"
-      life.isScaledDown = dice.chance(percent: 30)
+      workload.isScaledDown = dice.chance(percent: 30)
       endChangingPod()
     case 10, 11:
       action = "waited for days"
-      life.skippedTime += 86_400 * Int64(dice.between(1, 20))
+      workload.skippedTime += 86_400 * Int64(dice.between(1, 20))
     case 12:
       action = "filled a disk"
       dice.pick(machines)?.fullUntil = now + Int64(dice.between(30, 300))
@@ -80,29 +81,29 @@ extension VolumeWorld {
 
   func makeVolume(for claim: String) {
     let volume = addVolume(of: claim)
-    life.claims[claim] = volume
-    life.application.volumes.append(volume)
+    workload.claims[claim] = volume
+    workload.application.volumes.append(volume)
   }
 
   private func addVolume(of claim: String?) -> String {
-    life.volumeCount += 1
-    let volume = "pvc-a\(life.volumeCount)"
+    workload.volumeCount += 1
+    let volume = "pvc-a\(workload.volumeCount)"
     kubernetes.addVolume(volume, of: claim, on: home.name)
-    home.folders[volume] = 0
+    home.directories[volume] = 0
     return volume
   }
 
-  private var changingPod: Pod? { kubernetes.pods["shop/" + life.application.name] }
+  private var changingPod: Pod? { kubernetes.pods["shop/" + workload.application.name] }
 
   private func endChangingPod() {
     if let changingPod { kubernetes.remove(changingPod) }
   }
 
   func runChangingPod() {
-    guard !life.isScaledDown, !life.application.volumes.isEmpty else { return }
-    guard changingPod != nil else { return kubernetes.schedule(life.application) }
-    for volume in life.application.volumes where home.offUntil == nil {
-      home.folders[volume] = Int(now)
+    guard !workload.isScaledDown, !workload.application.volumes.isEmpty else { return }
+    guard changingPod != nil else { return kubernetes.schedule(workload.application) }
+    for volume in workload.application.volumes where home.offUntil == nil {
+      home.directories[volume] = Int(now)
     }
   }
 
@@ -115,9 +116,9 @@ extension VolumeWorld {
       append(.rolloutAdvanced(RolloutPosition(after: cluster.lastIndex, stage: .finished)))
     else { return fail("the log refuses a new target") }
     target = [:]
-    life.clusterBackup = (0, [])
-    life.rottenShares = [:]
-    life.failedTrials = [:]
+    workload.clusterBackup = (0, [])
+    workload.rottenShares = [:]
+    workload.failedTrials = [:]
   }
 
   /// Restores a backup into a new claim.
@@ -127,7 +128,7 @@ extension VolumeWorld {
     else { return }
     let volume = addVolume(of: nil)
     kubernetes.toggleBackups(of: volume)
-    life.trials[volume] = original
+    workload.trials[volume] = original
     var transfer = VolumeTransfer(
       volume: volume, claim: "shop/" + volume, from: home.name, to: home.id,
       origin: .backup(snapshot: snapshot.backup.id))
@@ -137,25 +138,27 @@ extension VolumeWorld {
   }
 
   func endTrial(with placement: VolumePlacement) {
-    guard let original = life.trials.removeValue(forKey: placement.volume) else { return }
+    guard let original = workload.trials.removeValue(forKey: placement.volume) else { return }
     kubernetes.removeVolume(placement.volume)
-    guard placement.problem.contains("restic"), life.rottenShares[original] != nil else { return }
-    life.failedTrials[original] = life.failedTrials[original] ?? cluster.lastIndex
+    guard placement.problem.contains("restic"), workload.rottenShares[original] != nil else {
+      return
+    }
+    workload.failedTrials[original] = workload.failedTrials[original] ?? cluster.lastIndex
     counts["a trial met damage", default: 0] += 1
   }
 
   /// Checks a repository during a backup. No backup may build on damage that a trial has met.
-  func readShares(of name: String, in round: UInt64, _ terms: BackupJobContext) {
-    guard let share = life.rottenShares[name] else { return }
-    guard terms.dueShares(of: name).contains(share) else {
-      if let trial = life.failedTrials[name], trial < round {
+  func readShares(of name: String, in round: UInt64, _ context: BackupJobContext) {
+    guard let share = workload.rottenShares[name] else { return }
+    guard context.dueShares(of: name).contains(share) else {
+      if let trial = workload.failedTrials[name], trial < round {
         fail("a trial of \(name) has failed, and a later backup builds on the same damage")
       }
       return
     }
     for place in target[name, default: []].indices { target[name]?[place].isIntact = false }
-    life.struck[name] = cluster.lastIndex
-    life.rottenShares[name] = nil
-    life.failedTrials[name] = nil
+    workload.struck[name] = cluster.lastIndex
+    workload.rottenShares[name] = nil
+    workload.failedTrials[name] = nil
   }
 }
