@@ -1,3 +1,4 @@
+import Basics
 import LMDB
 package import Raft
 
@@ -223,17 +224,7 @@ extension Span where Element == UInt8 {
   /// Reads the LEB128 number at `offset` and moves `offset` past it; nil if the number is cut
   /// short, too large or longer than necessary.
   fileprivate func varint(at offset: inout Int) -> UInt64? {
-    var value: UInt64 = 0
-    var shift: UInt64 = 0
-    while offset < count, shift < 64 {
-      let byte = self[offset]
-      offset += 1
-      if shift == 63, byte > 1 { return nil }
-      value |= UInt64(byte & 0x7f) << shift
-      if byte < 0x80 { return byte == 0 && shift > 0 ? nil : value }
-      shift += 7
-    }
-    return nil
+    try? Varint.read(at: &offset, end: count, .canonical) { self[$0] }
   }
 }
 
