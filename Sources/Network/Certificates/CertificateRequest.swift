@@ -2,6 +2,7 @@
 // sends a request (PKCS #10), signed with its own key. The caller, not the request, decides on the
 // certificate's subject, names and uses.
 
+package import Basics
 import Crypto
 import FoundationEssentials
 import Glibc
@@ -141,8 +142,8 @@ package struct SignedCertificate: Sendable {
   package let pem: String
   /// The SHA-256 of the certificate's DER, 32 bytes.
   package let fingerprint: [UInt8]
-  /// When the certificate expires, in seconds since 1970.
-  package let expires: Int64
+  /// When the certificate expires.
+  package let expires: Timestamp
 }
 
 extension KubernetesCA {
@@ -161,17 +162,17 @@ extension KubernetesCA {
   ///   - names: the IP literals or DNS names that the certificate is valid for.
   ///   - holder: the id of the node that gets the certificate.
   ///   - random: 6 random bytes that make the serial number unique.
-  ///   - from: the time of signing, in seconds since 1970. The certificate is valid from the
-  ///     authority's own start, so that it works at once on machines whose clocks are behind.
-  ///   - seconds: how long after `from` it expires, at most when the authority does.
+  ///   - from: the time of signing. The certificate is valid from the
+  ///     CA's own start, so that it works at once on machines whose clocks are behind.
+  ///   - lifetime: how long after `from` it expires, at most when the CA does.
   package func sign(
     _ request: CertificateRequest, commonName: String, organizations: [String], use: Use,
-    names: [String], holder: UInt64, random: [UInt8], from: Int64, seconds: Int64
+    names: [String], holder: UInt64, random: [UInt8], from: Timestamp, lifetime: Duration
   ) throws -> (certificate: SignedCertificate, serial: [UInt8]) {
     let serial =
       Self.serialPrefix + (0..<8).map { UInt8(truncatingIfNeeded: holder >> (56 - 8 * $0)) }
       + random
-    let end = Date(timeIntervalSince1970: Double(from + seconds))
+    let end = (from + lifetime).certificateDate
     let issued = try leafCertificate(
       for: request.publicKey, SubjectKeyIdentifier(hash: request.publicKey),
       serial: .init(bytes: serial), commonName: commonName, organizations: organizations,
@@ -179,7 +180,7 @@ extension KubernetesCA {
       enciphers: request.isRSA, names: names, until: min(end, certificate.notValidAfter))
     let signed = try SignedCertificate(
       pem: issued.pem(), fingerprint: Array(SHA256.hash(data: issued.der())),
-      expires: Int64(issued.notValidAfter.timeIntervalSince1970))
+      expires: Timestamp(issued.notValidAfter))
     return (signed, serial)
   }
 

@@ -1,3 +1,4 @@
+package import Basics
 import FoundationEssentials
 import SwiftASN1
 import X509
@@ -22,10 +23,10 @@ package struct CertifiedKey: Sendable {
 
   /// For example `CN=kube-apiserver`.
   package var subject: String { certificate.subject.description }
-  /// When it begins, in seconds since 1970.
-  package var start: Int64 { Int64(certificate.notValidBefore.timeIntervalSince1970) }
-  /// When it expires, in seconds since 1970.
-  package var end: Int64 { Int64(certificate.notValidAfter.timeIntervalSince1970) }
+  /// When it begins.
+  package var start: Timestamp { Timestamp(certificate.notValidBefore) }
+  /// When it expires.
+  package var end: Timestamp { Timestamp(certificate.notValidAfter) }
 
   /// The DNS names and IP addresses that it is valid for.
   package var names: [String] {
@@ -36,8 +37,8 @@ package struct CertifiedKey: Sendable {
   }
 
   /// Returns whether one of the certificates in a PEM text signed it.
-  package func isSigned(by authorities: String) -> Bool {
-    ((try? Certificate.all(inPEM: authorities)) ?? []).contains {
+  package func isSigned(by trustedCAs: String) -> Bool {
+    ((try? Certificate.all(inPEM: trustedCAs)) ?? []).contains {
       $0.subject == certificate.issuer
         && $0.publicKey.isValidSignature(certificate.signature, for: certificate)
     }
@@ -48,14 +49,15 @@ extension KubernetesCA {
   /// Returns the one certificate that signs, PEM.
   package func signerPEM() throws -> String { try certificate.pem() }
 
-  /// Certifies a new key. The certificate is valid from the authority's own start, so that it works
+  /// Certifies a new key. The certificate is valid from the CA's own start, so that it works
   /// on machines whose clocks are behind.
   /// - Parameters:
   ///   - names: the DNS names and IP addresses of a server; none for a client.
-  ///   - end: seconds since 1970. The certificate ends with the authority at the latest.
+  ///   - end: when the certificate expires. It ends with the CA at the latest.
   /// - Returns: the text of a `CertifiedKey`.
-  package func certify(_ commonName: String, names: [String], until end: Int64) throws -> String {
-    let date = max(Date(timeIntervalSince1970: Double(end)), certificate.notValidBefore)
+  package func certify(_ commonName: String, names: [String], until end: Timestamp) throws -> String
+  {
+    let date = max(end.certificateDate, certificate.notValidBefore)
     let issued = try issue(
       commonName, usage: names.isEmpty ? .clientAuth : .serverAuth, names: names,
       until: min(date, certificate.notValidAfter))

@@ -2,7 +2,7 @@ import SwiftASN1
 import X509
 
 extension KubernetesCA {
-  /// Returns whether a certificate is a client certificate, signed by a trusted authority and valid
+  /// Returns whether a certificate is a client certificate, signed by a trusted CA and valid
   /// now.
   ///
   /// - Parameter der: the certificate; the handshake must have proved possession of its key.

@@ -6,15 +6,15 @@ import SwiftASN1
 import X509
 
 extension KubernetesCA {
-  /// Returns the authority of the datastore's clients and servers. It is another one, because every
+  /// Returns the CA of the datastore's clients and servers. It is another one, because every
   /// kubelet has a certificate of the Kubernetes CA.
-  package func datastoreAuthority() throws -> KubernetesCA { try derived("datastore") }
+  package func datastoreCA() throws -> KubernetesCA { try derived("datastore") }
 
-  /// Returns the authority with that name. Its key and subject are the same on every node. During a
+  /// Returns the CA with that name. Its key and subject are the same on every node. During a
   /// rotation it is in the same stage as this one.
   package func derived(_ name: String) throws -> KubernetesCA {
     guard privateKeyPEM.contains(Self.keySeparator) else {
-      // That of a successor has another name as well.
+      // The CA that a successor derives has another name as well.
       let suffix = certificate.subject.description.trimmingPrefix("CN=" + Self.generatedName)
       let isSuccessor = suffix.count == 9 && suffix.first == " "
       return try .create(

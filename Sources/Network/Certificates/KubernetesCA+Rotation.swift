@@ -1,6 +1,7 @@
-// While an authority is replaced, its two PEM texts hold both: the certificates, the new one last,
+// While a CA is replaced, its two PEM texts hold both: the certificates, the new one last,
 // and the keys, the one that signs first. So whatever carries the texts carries the rotation too.
 
+package import Basics
 import Crypto
 import FoundationEssentials
 import SwiftASN1
@@ -14,10 +15,10 @@ extension KubernetesCA {
   /// The SHA-256 of the certificate that signs, in hex.
   package var fingerprint: String { certificate.fingerprint }
 
-  /// When that certificate expires, in seconds since 1970.
-  package var end: Int64 { Int64(certificate.notValidAfter.timeIntervalSince1970) }
+  /// When that certificate expires.
+  package var end: Timestamp { Timestamp(certificate.notValidAfter) }
 
-  /// Each authority with its own certificate and key alone, the one that signs first.
+  /// Each CA with its own certificate and key alone, the one that signs first.
   package var parts: [KubernetesCA] {
     privateKeyPEM.split(separator: Self.keySeparator).compactMap { key in
       guard let whole = try? Self(certificatePEM: certificatePEM, privateKeyPEM: String(key))
@@ -26,7 +27,7 @@ extension KubernetesCA {
     }
   }
 
-  /// The two authorities of a rotation that is under way; nil if there is only one.
+  /// The two CAs of a rotation that is under way; nil if there is only one.
   package var succession: (previous: KubernetesCA, new: KubernetesCA)? {
     let parts = parts
     guard parts.count == 2, let first = trusted.firstIndex(of: parts[0].certificate),
@@ -35,7 +36,7 @@ extension KubernetesCA {
     return first < second ? (parts[0], parts[1]) : (parts[1], parts[0])
   }
 
-  /// Generates an authority to replace another one. Its name differs, so that no verifier takes one
+  /// Generates a CA to replace another one. Its name differs, so that no verifier takes one
   /// for the other.
   package static func generateSuccessor() throws -> KubernetesCA {
     let key = P256.Signing.PrivateKey()
@@ -43,7 +44,7 @@ extension KubernetesCA {
     return try create(key, commonName: "\(generatedName) \(suffix)")
   }
 
-  /// Returns this authority with `next` trusted beside it, in place of an earlier candidate.
+  /// Returns this CA with `next` trusted beside it, in place of an earlier candidate.
   package func trusting(_ next: KubernetesCA) throws -> KubernetesCA {
     let parts = parts
     let kept = trusted.filter { $0.publicKey != parts.dropFirst().first?.certificate.publicKey }
@@ -52,7 +53,7 @@ extension KubernetesCA {
       privateKeyPEM: (parts.first ?? self).privateKeyPEM + Self.keySeparator + next.privateKeyPEM)
   }
 
-  /// Returns the same two authorities, with this one signing; nil if its key is not here.
+  /// Returns the same two CAs, with this one signing; nil if its key is not here.
   package func signing(with fingerprint: String) -> KubernetesCA? {
     let parts = parts
     guard let signer = parts.first(where: { $0.fingerprint == fingerprint }) else { return nil }
@@ -61,7 +62,7 @@ extension KubernetesCA {
       certificatePEM: certificatePEM, privateKeyPEM: keys.joined(separator: Self.keySeparator))
   }
 
-  /// The authority that signs for servers. One that may sign no further authorities cannot vouch
+  /// The CA that signs for servers. One that may sign no further CAs cannot vouch
   /// for its successor, so it goes on with that until it is retired.
   package var serving: KubernetesCA {
     guard privateKeyPEM.contains(Self.keySeparator), let previous = succession?.previous,
@@ -70,7 +71,7 @@ extension KubernetesCA {
     return previous
   }
 
-  /// Returns a certificate in which the previous authority vouches for the new one that signs, PEM;
+  /// Returns a certificate in which the previous CA vouches for the new one that signs, PEM;
   /// empty outside that stage. With it in the chain, clients that only know the previous one go on.
   func crossCertificatePEM() throws -> String {
     guard privateKeyPEM.contains(Self.keySeparator), trusted.last == certificate,

@@ -1,3 +1,4 @@
+package import Basics
 import Crypto
 import FoundationEssentials
 import Glibc
@@ -11,9 +12,9 @@ import X509
 /// lives on control-plane nodes and travels only as the two PEM texts. Certificates that it issues
 /// are valid until it expires, unless an earlier end is asked for.
 package struct KubernetesCA: Sendable {
-  /// The authority's certificate, PEM; during a renewal also the previous or the next one.
+  /// The CA's certificate, PEM; during a renewal also the previous or the next one.
   package let certificatePEM: String
-  /// The authority's private key, PEM: a secret. During a rotation, the other key follows it.
+  /// The CA's private key, PEM: a secret. During a rotation, the other key follows it.
   package let privateKeyPEM: String
   /// The certificate that belongs to ``key``.
   let certificate: Certificate
@@ -21,12 +22,12 @@ package struct KubernetesCA: Sendable {
   let trusted: [Certificate]
   let key: Certificate.PrivateKey
 
-  /// Generates an authority with a key from the system's random source.
+  /// Generates a CA with a key from the system's random source.
   package static func generate() throws -> KubernetesCA {
     try create(P256.Signing.PrivateKey(), commonName: generatedName)
   }
 
-  /// Creates an authority with that key.
+  /// Creates a CA with that key.
   static func create(
     _ key: P256.Signing.PrivateKey, commonName: String
   ) throws -> KubernetesCA {
@@ -41,7 +42,7 @@ package struct KubernetesCA: Sendable {
       certificatePEM: certificate.pem(), privateKeyPEM: key.pemRepresentation + "\n")
   }
 
-  /// Creates the authority from two PEM texts, as a joiner receives it. Errors name the paths.
+  /// Creates the CA from two PEM texts, as a joiner receives it. Errors name the paths.
   ///
   /// - Throws: `IdentityError.damaged` if they are not a CA certificate and its key.
   package init(
@@ -73,7 +74,7 @@ package struct KubernetesCA: Sendable {
     self.key = key
   }
 
-  /// Loads the authority from ca.crt and ca.key in `directory`; ca.key must be private.
+  /// Loads the CA from ca.crt and ca.key in `directory`; ca.key must be private.
   ///
   /// - Throws: `IdentityError`.
   package static func load(from directory: String) throws -> KubernetesCA {
@@ -95,7 +96,7 @@ package struct KubernetesCA: Sendable {
   }
 }
 
-/// A certificate that the authority issued, with its new private key.
+/// A certificate that the CA issued, with its new private key.
 package struct IssuedCertificate: Sendable {
   /// The leaf certificate, PEM; during a rotation followed by the cross certificate.
   package let certificatePEM: String
@@ -137,15 +138,14 @@ extension KubernetesCA {
     try issue(commonName, organizations: organizations, usage: .clientAuth, names: [])
   }
 
-  /// Returns whether this authority signed the certificate, it has not expired, and the key is its
+  /// Returns whether this CA signed the certificate, it has not expired, and the key is its
   /// own.
-  /// - Parameter now: seconds since 1970.
-  package func hasIssued(certificatePEM: String, privateKeyPEM: String, now: Int64) -> Bool {
+  package func hasIssued(certificatePEM: String, privateKeyPEM: String, now: Timestamp) -> Bool {
     guard let issued = try? Certificate.all(inPEM: certificatePEM).first,
       let key = try? Certificate.PrivateKey(pemEncoded: privateKeyPEM)
     else { return false }
     return issued.publicKey == key.publicKey && issued.issuer == certificate.subject
-      && issued.notValidAfter.timeIntervalSince1970 > Double(now)
+      && issued.notValidAfter > now.certificateDate
       && certificate.publicKey.isValidSignature(issued.signature, for: issued)
   }
 
@@ -166,7 +166,7 @@ extension KubernetesCA {
       fingerprint: Array(SHA256.hash(data: issued.der())))
   }
 
-  /// Signs a certificate that may not sign others. It is valid from the authority's own start.
+  /// Signs a certificate that may not sign others. It is valid from the CA's own start.
   func leafCertificate(
     for publicKey: Certificate.PublicKey, _ identifier: SubjectKeyIdentifier,
     serial: Certificate.SerialNumber, commonName: String, organizations: [String],
@@ -176,13 +176,13 @@ extension KubernetesCA {
       for organization in organizations { OrganizationName(organization) }
       CommonName(commonName)
     }
-    let authorityKey = try? certificate.extensions.subjectKeyIdentifier
+    let caKey = try? certificate.extensions.subjectKeyIdentifier
     let extensions = try Certificate.Extensions {
       Critical(BasicConstraints.notCertificateAuthority)
       Critical(KeyUsage(digitalSignature: true, keyEncipherment: enciphers))
       try ExtendedKeyUsage(usages)
       identifier
-      if let authorityKey { AuthorityKeyIdentifier(keyIdentifier: authorityKey.keyIdentifier) }
+      if let caKey { AuthorityKeyIdentifier(keyIdentifier: caKey.keyIdentifier) }
       if !names.isEmpty { SubjectAlternativeNames(names.map(Self.generalName)) }
     }
     return try Certificate(

@@ -5,10 +5,10 @@ import X509
 /// The identity of a node: a P-256 key generated on the node, and one self-signed certificate for
 /// life.
 ///
-/// Nobody checks the certificate against an authority, and its dates do not matter: peers compare
+/// Nobody checks the certificate against a CA, and its dates do not matter: peers compare
 /// the SHA-256 of its public key with the log, and a joiner compares the SHA-256 of the whole
 /// certificate with CHECK. So nothing expires on a machine without a clock, and there is no
-/// authority whose theft would open the cluster. The private key leaves this type only for a file
+/// CA whose theft would open the cluster. The private key leaves this type only for a file
 /// of mode 0600 and the TLS library.
 package struct NodeIdentity: Sendable {
   /// The certificate, DER.

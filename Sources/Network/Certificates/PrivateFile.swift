@@ -63,9 +63,9 @@ enum PrivateFile {
       unlink(temporary)
       throw .system(operation: "rename", path: temporary, code: code)
     }
-    let folder = FileSystem.parent(of: path)
-    if let step = FileSystem.syncFolder(folder) {
-      throw .system(operation: step, path: folder, code: errno)
+    let directory = FileSystem.parent(of: path)
+    if let step = FileSystem.syncDirectory(directory) {
+      throw .system(operation: step, path: directory, code: errno)
     }
   }
 

@@ -9,8 +9,8 @@ package protocol EtcdBackend: AnyObject {
   var status: EtcdStatus { get }
   var members: [EtcdMember] { get }
   var measurements: EtcdMeasurements { get }
-  /// How long no leader has been known, in seconds; 0 while one is.
-  var secondsWithoutLeader: Double { get }
+  /// How long no leader has been known; zero while one is.
+  var timeWithoutLeader: Duration { get }
   /// Whether the store has reached its limit. It then only takes requests that free space.
   var isFull: Bool { get }
   /// Whether the disk has no space, so that this node may fall behind the others.

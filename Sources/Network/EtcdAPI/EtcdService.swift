@@ -1,5 +1,6 @@
 // etcd's API, version 3: keys and values.
 
+package import Basics
 import Datastore
 import NIOCore
 
@@ -16,8 +17,8 @@ package final class EtcdService {
   let calls = CallCounts()
   private var connections: [ObjectIdentifier: GRPCConnection] = [:]
 
-  /// - Parameter progressInterval: Seconds after which a silent watch gets the current revision.
-  package init(backend: any EtcdBackend, progressInterval: Double = 600) {
+  /// - Parameter progressInterval: The time after which a silent watch gets the current revision.
+  package init(backend: any EtcdBackend, progressInterval: Duration = .seconds(600)) {
     self.backend = backend
     watches = WatchHub(backend: backend, progressInterval: progressInterval)
   }
@@ -50,9 +51,9 @@ package final class EtcdService {
 
   /// Ends watches that need a leader if there is none, and sends what is due. The host calls this
   /// about once a second.
-  package func tick(at seconds: Double) {
-    watches.tick(at: seconds)
-    reads.tick(at: seconds)
+  package func tick(at now: Instant) {
+    watches.tick(at: now)
+    reads.tick(at: now)
   }
 
   // MARK: Calls

@@ -3,6 +3,7 @@
 // The event loop also runs Raft, so it answers small ones only. The others read a snapshot on other
 // threads, and a long answer is made as fast as its client takes it.
 
+import Basics
 import Datastore
 import NIOCore
 import NIOPosix
@@ -12,12 +13,12 @@ final class Reads {
   private unowned let service: EtcdService
   private var backend: any EtcdBackend { service.backend }
   /// The calls that have a snapshot, and when each one's client last got something.
-  private var running: [ObjectIdentifier: (call: GRPCCall, lastSent: Double?)] = [:]
-  /// Those that wait for one. A later snapshot is as good.
+  private var running: [ObjectIdentifier: (call: GRPCCall, lastSent: Instant?)] = [:]
+  /// The calls that wait for a snapshot. A later snapshot is as good.
   private var waiting: [() -> Void] = []
   /// The number of keys after each recent page, so that a list counts them once.
   private var counts: [Page: Int] = [:]
-  private var now = 0.0
+  private var now = Instant.zero
 
   private struct Page: Hashable {
     var keys: KeyRange
@@ -29,8 +30,8 @@ final class Reads {
   private static let partSize = 1 << 20
   /// Each takes one of LMDB's 126 readers, and memory for two parts.
   private static let maxRunning = 48
-  /// A client that takes nothing for so many seconds loses its snapshot.
-  private static let patience = 30.0
+  /// A client that takes nothing for so long loses its snapshot.
+  private static let idleTimeout = Duration.seconds(30)
   private static let threads = {
     let threads = NIOThreadPool(numberOfThreads: 4)
     threads.start()
@@ -198,10 +199,11 @@ final class Reads {
   }
 
   /// Ends the calls whose clients have stopped reading.
-  func tick(at seconds: Double) {
-    now = seconds
-    for (call, sent) in running.values where sent.map({ now > $0 + Self.patience }) == true {
-      call.finish(GRPCStatus(4, "muster: the client read nothing for \(Int(Self.patience)) s"))
+  func tick(at now: Instant) {
+    self.now = now
+    for (call, sent) in running.values where sent.map({ now > $0 + Self.idleTimeout }) == true {
+      call.finish(
+        GRPCStatus(4, "muster: the client read nothing for \(Self.idleTimeout.wholeSeconds) s"))
     }
   }
 }

@@ -4,12 +4,13 @@
 // others read the changes from the store, from their position on, until they have caught up. So a
 // slow client costs no memory, and no client misses or repeats a revision.
 
+import Basics
 import Datastore
 import NIOCore
 
 final class WatchHub {
   let backend: any EtcdBackend
-  private let progressInterval: Double
+  private let progressInterval: Duration
   private var watches: [Watcher.ID: Watch] = [:]
   private var live = WatcherIndex()
   private var behind = WatcherIndex()
@@ -21,7 +22,7 @@ final class WatchHub {
   /// as after a compaction, and its client reads the remaining keys instead.
   var maxDeletedBytes = 64 << 20
   private var lastID: Watcher.ID = 0
-  private var now = 0.0
+  private var now = Instant.zero
   private var loop: (any EventLoop)?
   private var willCatchUp = false
   /// Whether a client may still wait for the answer to its progress request.
@@ -31,10 +32,10 @@ final class WatchHub {
   private static let maxUnsent = 1 << 20
   /// The limits of one step of catching up, so that other clients need not wait long.
   private static let step = (records: 2_000, bytes: 1 << 20)
-  /// How long the leader may be away before the calls that need one end, in seconds.
-  private static let patience = 3.0
+  /// How long the leader may be away before the calls that need one end.
+  private static let leaderGracePeriod = Duration.seconds(3)
 
-  init(backend: any EtcdBackend, progressInterval: Double) {
+  init(backend: any EtcdBackend, progressInterval: Duration) {
     self.backend = backend
     self.progressInterval = progressInterval
   }
@@ -46,11 +47,11 @@ final class WatchHub {
     let wantsProgress: Bool
     let wantsFragments: Bool
     unowned let stream: WatchStream
-    var lastSent: Double
+    var lastSent: Instant
 
     init(
       _ watcher: Watcher, number: Int64, wantsProgress: Bool, wantsFragments: Bool,
-      stream: WatchStream, at now: Double
+      stream: WatchStream, at now: Instant
     ) {
       self.watcher = watcher
       self.number = number
@@ -122,7 +123,7 @@ final class WatchHub {
   }
 
   /// Whether the leader has been away for longer than an election takes.
-  var lacksLeader: Bool { backend.secondsWithoutLeader > Self.patience }
+  var lacksLeader: Bool { backend.timeWithoutLeader > Self.leaderGracePeriod }
 
   var publishedRevision: Revision {
     if published == nil { published = backend.header.revision }
@@ -297,7 +298,7 @@ final class WatchHub {
         ready.append(watch)
       }
     }
-    // Those that are ahead of the others wait for them.
+    // Watches that are ahead of the others wait for them.
     ready.sort { ($0.watcher.next, $0.watcher.id) < ($1.watcher.next, $1.watcher.id) }
     guard let first = ready.first?.watcher.next else { return }
     let (events, through) = collect(from: first, through: revision, isLive: false)
@@ -322,13 +323,13 @@ final class WatchHub {
 
   // MARK: Time
 
-  func tick(at seconds: Double) {
-    now = seconds
+  func tick(at now: Instant) {
+    self.now = now
     if lacksLeader {
       for stream in streams.values where stream.call.needsLeader { stream.call.finish(.noLeader) }
     }
     for watch in watches.values
-    where watch.wantsProgress && now - watch.lastSent >= progressInterval && isCurrent(watch) {
+    where watch.wantsProgress && now >= watch.lastSent + progressInterval && isCurrent(watch) {
       send([], to: watch)
     }
   }

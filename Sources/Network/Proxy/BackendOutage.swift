@@ -5,6 +5,7 @@
 // would only add to the trouble. So clients leave a server only on fresh evidence that another one
 // serves.
 
+import Basics
 package import Transport
 
 /// An unbroken series of failed checks of one server.
@@ -23,9 +24,9 @@ struct BackendOutage: Equatable {
 
   /// How the last check failed.
   var kind: Kind
-  /// When the first failed check began and ended, in nanoseconds of the monotonic clock.
-  let since: UInt64
-  let noticed: UInt64
+  /// When the first failed check began and ended.
+  let since: Instant
+  let noticed: Instant
   /// Whether connections from before the outage may be open, and wait in vain.
   var holdsOldClients: Bool
 
@@ -44,7 +45,7 @@ package struct ProxyOutage: Hashable, Sendable {
 extension BackendTable {
   /// Records the result of a check.
   /// - Parameter failure: nil if the server passed.
-  mutating func checked(_ id: ID, failure: BackendOutage.Kind?, began: UInt64, at now: UInt64) {
+  mutating func checked(_ id: ID, failure: BackendOutage.Kind?, began: Instant, at now: Instant) {
     change(id) { backend in
       guard let failure else { return (backend.outage, backend.lastPassed) = (nil, began) }
       // The time of an orderly shutdown does not count towards an outage.
@@ -62,10 +63,11 @@ extension BackendTable {
   /// Returns the servers that fail while another one is known to serve, with their outages.
   /// - Parameter settling: how long the other one must have been healthy. Servers that failed for
   ///   the same reason as it did pass a check in this time.
-  func replaceable(at now: UInt64, settling: UInt64) -> [(backend: Backend, outage: BackendOutage)]
-  {
+  func replaceable(at now: Instant, settling: Duration) -> [(
+    backend: Backend, outage: BackendOutage
+  )] {
     let evidence = backends.filter {
-      $0.isListed && $0.failure == nil && now >= $0.recoveredAt.map { $0 + settling } ?? 0
+      $0.isListed && $0.failure == nil && now >= $0.recoveredAt.map { $0 + settling } ?? .zero
     }.compactMap(\.lastPassed).max()
     return backends.compactMap { backend in
       guard let outage = backend.outage, outage.kind != .shuttingDown, let evidence,

@@ -6,6 +6,7 @@
 // Health only orders the attempts: if no server is healthy, all of them are tried. A removed server
 // stays in the table until its last connection ends.
 
+import Basics
 import NIOCore
 import Transport
 
@@ -23,13 +24,13 @@ struct BackendTable {
     /// Nil while the server is considered healthy.
     var failure: BackendFailure?
     /// When it last recovered, and how often it failed again soon after recovering.
-    var recoveredAt: UInt64?
+    var recoveredAt: Instant?
     var relapses = 0
     /// When it last answered a client.
-    var lastAnswer: UInt64 = 0
+    var lastAnswer = Instant.zero
     var connections = 0
     /// When the last check that it passed began.
-    var lastPassed: UInt64?
+    var lastPassed: Instant?
     /// Nil unless it failed its last check.
     var outage: BackendOutage?
   }
@@ -37,13 +38,13 @@ struct BackendTable {
   struct BackendFailure {
     var why: String
     /// The server is not considered healthy before this time, whatever a check finds.
-    var until: UInt64
+    var until: Instant
     var failedChecks = 0
   }
 
   /// A server that fails again within this time of its recovery is avoided for longer.
-  private static let probation: UInt64 = 10_000_000_000
-  private static let longestPenalty: UInt64 = 8_000_000_000
+  private static let probation = Duration.seconds(10)
+  private static let longestPenalty = Duration.seconds(8)
 
   private(set) var backends: [Backend] = []
   private var nextID: ID = 1
@@ -129,7 +130,7 @@ struct BackendTable {
 
   /// Records that the server failed a client or a check.
   /// - Returns: whether it was considered healthy until now.
-  mutating func failed(_ id: ID, why: String, byCheck: Bool, at now: UInt64) -> Bool {
+  mutating func failed(_ id: ID, why: String, byCheck: Bool, at now: Instant) -> Bool {
     var hasChanged = false
     change(id) { backend in
       if var failure = backend.failure {
@@ -143,7 +144,7 @@ struct BackendTable {
       backend.relapses = isRelapse ? min(backend.relapses + 1, 8) : 0
       let penalty =
         backend.relapses == 0
-        ? 0 : min(500_000_000 << UInt64(backend.relapses), Self.longestPenalty)
+        ? Duration.zero : min(.milliseconds(500 << backend.relapses), Self.longestPenalty)
       backend.failure = BackendFailure(
         why: why, until: now + penalty, failedChecks: byCheck ? 1 : 0)
     }
@@ -152,7 +153,7 @@ struct BackendTable {
 
   /// Records that the server answered a client or a check.
   /// - Returns: whether it is considered healthy again.
-  mutating func answered(_ id: ID, byCheck: Bool, at now: UInt64) -> Bool {
+  mutating func answered(_ id: ID, byCheck: Bool, at now: Instant) -> Bool {
     var hasChanged = false
     change(id) { backend in
       if !byCheck { backend.lastAnswer = now }

@@ -1,5 +1,6 @@
 // Checks the servers at intervals, and closes the connections of those that cannot serve.
 
+import Basics
 import NIOCore
 import Synchronization
 import Transport
@@ -24,7 +25,7 @@ final class HealthChecks: Sendable {
   /// Shifts this proxy's regular checks against those of others, in nanoseconds.
   private let phase: UInt64
   /// Closes the connections to a server that have received nothing since the given time.
-  let closeConnections = Mutex<(@Sendable (BackendTable.ID, _ heardBefore: UInt64) -> Void)?>(nil)
+  let closeConnections = Mutex<(@Sendable (BackendTable.ID, _ heardBefore: Instant) -> Void)?>(nil)
   let follower = Mutex<AsyncStream<[ProxyOutage]>.Continuation?>(nil)
 
   init(_ shared: ProxyShared, probe: HealthProbe, seed: UInt64) {
@@ -69,7 +70,7 @@ final class HealthChecks: Sendable {
     guard time == shared.options.checkInterval, time > .zero else {
       return .nanoseconds(time.nanoseconds * (80 + draw(40)) / 100)
     }
-    return time - .nanoseconds(Int64((shared.now + phase) % UInt64(time.nanoseconds)))
+    return time - .nanoseconds(Int64((shared.now.nanoseconds + phase) % UInt64(time.nanoseconds)))
   }
 
   /// Returns a random number below `bound`.
@@ -88,7 +89,7 @@ final class HealthChecks: Sendable {
     let interval = shared.options.checkInterval
     // The answer to a client proves as much as a handshake, but not that the server is ready.
     if shared.options.check != .readyz, backend.failure == nil,
-      shared.now < backend.lastAnswer + UInt64(interval.nanoseconds),
+      shared.now < backend.lastAnswer + Duration(interval),
       shared.table.withLock({ $0.backends.allSatisfy { $0.outage == nil } })
     {
       return schedule(id, in: interval)
@@ -125,7 +126,7 @@ final class HealthChecks: Sendable {
     }
     let backends = shared.table.withLock { $0.backends }
     guard let backend = backends.first(where: { $0.id == id }) else { return interval }
-    // The same may have happened to the others.
+    // The other servers may have failed or recovered too.
     if backend.outage?.since != checked.outage?.since {
       for other in backends where other.id != id { checkSoon(other.id) }
     }
@@ -133,9 +134,9 @@ final class HealthChecks: Sendable {
     guard let failedChecks = backend.failure?.failedChecks else { return interval }
     if let outage = backend.outage, outage.kind != .shuttingDown, failedChecks > 1 {
       if !backend.isListed {
-        close(id, heardBefore: .max)
+        close(id, heardBefore: .distantFuture)
       } else if outage.kind == .silent,
-        now >= outage.since + UInt64(shared.options.silenceLimit.nanoseconds)
+        now >= outage.since + Duration(shared.options.silenceLimit)
       {
         close(id, heardBefore: outage.since)
       }
@@ -144,7 +145,7 @@ final class HealthChecks: Sendable {
     return min(.milliseconds(failedChecks < 2 ? 100 : failedChecks < 30 ? 400 : 2000), interval)
   }
 
-  private func close(_ id: BackendTable.ID, heardBefore moment: UInt64) {
+  private func close(_ id: BackendTable.ID, heardBefore moment: Instant) {
     closeConnections.withLock { $0 }?(id, moment)
   }
 
@@ -152,12 +153,12 @@ final class HealthChecks: Sendable {
   /// outage is new; later, each failed check is reason enough.
   private func review() {
     let now = shared.now
-    let delay = UInt64(shared.options.failoverDelay.nanoseconds)
+    let delay = Duration(shared.options.failoverDelay)
     let (replaceable, abandoned, hasNewOutage) = shared.table.withLock { table in
       (
-        table.replaceable(at: now, settling: 600_000_000),
-        table.replaceable(at: now, settling: 1_000_000_000).map(\.backend.id),
-        table.backends.contains { now < $0.outage.map { $0.since + 8 * delay } ?? 0 }
+        table.replaceable(at: now, settling: .milliseconds(600)),
+        table.replaceable(at: now, settling: .seconds(1)).map(\.backend.id),
+        table.backends.contains { now < $0.outage.map { $0.since + delay * 8 } ?? .zero }
       )
     }
     var outages: [ProxyOutage] = []
@@ -166,7 +167,7 @@ final class HealthChecks: Sendable {
       let due = min(outage.since + delay, outage.noticed + delay / 2)
       let isOverdue = now >= due && abandoned.contains(backend.id)
       if isOverdue, outage.holdsClients, backend.connections > 0 {
-        close(backend.id, heardBefore: .max)
+        close(backend.id, heardBefore: .distantFuture)
       }
       // A server that is unready after it refused connections is starting.
       guard outage.kind != .unready || outage.holdsOldClients,
@@ -174,7 +175,7 @@ final class HealthChecks: Sendable {
       else { continue }
       outages.append(
         ProxyOutage(
-          address: address, duration: .nanoseconds(now - min(now, outage.since)),
+          address: address, duration: now.elapsed(since: outage.since),
           holdsClients: isOverdue && outage.holdsOldClients))
     }
     if !outages.isEmpty { follower.withLock { $0 }?.yield(outages) }

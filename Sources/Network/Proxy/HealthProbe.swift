@@ -5,6 +5,7 @@
 // The check presents this node's credentials, if any, because an API server may answer nobody else.
 // A server that rejects them (401) is asked with renewed ones, or else anonymously.
 
+import Basics
 import NIOCore
 import NIOPosix
 import NIOSSL
@@ -25,7 +26,7 @@ final class HealthProbe: Sendable {
     var token: String?
     /// Servers that reject the credentials.
     var anonymousOnly: Set<BackendTable.ID> = []
-    var nextRenewal: UInt64 = 0
+    var nextRenewal = Instant.zero
     /// The connections of the last checks, which may have been closed since.
     var kept: [BackendTable.ID: any Channel] = [:]
   }
@@ -111,7 +112,7 @@ final class HealthProbe: Sendable {
     let now = shared.now
     let isDue = state.withLock { state in
       guard now >= state.nextRenewal else { return false }
-      state.nextRenewal = now + 5_000_000_000
+      state.nextRenewal = now + .seconds(5)
       return true
     }
     guard isDue, let credentials = renew?() else {

@@ -21,9 +21,9 @@ package enum PortHolder {
     // Processes end and close their files during the search.
     for process in (try? files.contentsOfDirectory(atPath: "/proc")) ?? [] {
       guard let number = Int(process) else { continue }
-      let folder = "/proc/\(process)/fd"
-      for file in (try? files.contentsOfDirectory(atPath: folder)) ?? [] {
-        guard let target = try? files.destinationOfSymbolicLink(atPath: "\(folder)/\(file)"),
+      let directory = "/proc/\(process)/fd"
+      for file in (try? files.contentsOfDirectory(atPath: directory)) ?? [] {
+        guard let target = try? files.destinationOfSymbolicLink(atPath: "\(directory)/\(file)"),
           inodes.contains(target)
         else { continue }
         let name = text("/proc/\(process)/comm")

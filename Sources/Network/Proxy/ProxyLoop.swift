@@ -3,6 +3,7 @@
 // The loop that wakes first accepts all waiting clients, so a burst would stay on one processor
 // while another idles. So a loop with more clients than another hands over those that it accepts.
 
+import Basics
 import NIOCore
 import NIOPosix
 import Synchronization
@@ -14,7 +15,7 @@ final class ProxyLoop: Sendable {
     /// Serves a client that another loop accepted.
     case serve(Socket)
     /// Closes the connections to a server that have received nothing since the given time.
-    case closeConnections(BackendTable.ID, heardBefore: UInt64)
+    case closeConnections(BackendTable.ID, heardBefore: Instant)
     case closeQuietConnections
     case stop
   }

@@ -4,6 +4,7 @@
 // nothing but a ClientHello. No byte is lost or reordered. An end of stream is forwarded in its own
 // direction only, after the last byte; a reset is forwarded as a reset.
 
+import Basics
 import Glibc
 import NIOCore
 import Synchronization
@@ -219,7 +220,7 @@ extension ProxyReactor {
   /// - Returns: whether the session goes on with this server all the same.
   private func serverClosedEarly(_ session: ProxySession, reset: Bool) -> Bool {
     guard session.server != nil else { return false }
-    let isEarly = now < session.connectedAt + UInt64(options.firstByteTimeout.nanoseconds)
+    let isEarly = now < session.connectedAt + Duration(options.firstByteTimeout)
     let isToBlame: Bool
     if let hello = session.hello, !session.up.sourceEnded {
       isToBlame = isEarly || hello.isComplete

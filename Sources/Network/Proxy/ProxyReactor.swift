@@ -4,6 +4,7 @@
 // two registrations. Each change is reported only once, so it is recorded in the session's flows
 // before anything else is done. A session stays on one loop for life.
 
+import Basics
 import CLinux
 import NIOCore
 import Synchronization
@@ -13,7 +14,7 @@ import Transport
 final class ProxyReactor {
   /// The end of a wait: for a connection, or for a server's first byte.
   private struct Timeout {
-    let at: UInt64
+    let at: Instant
     let slot: Int
     let serial: UInt32
   }
@@ -24,14 +25,14 @@ final class ProxyReactor {
   let options: ProxyOptions
   /// One buffer serves all sessions, because what is read is written at once.
   let scratch = ScratchBuffer(size: 128 << 10)
-  private(set) var now: UInt64
+  private(set) var now: Instant
   private var events = [epoll_event](repeating: epoll_event(), count: 256)
   private var sessions: [ProxySession?] = []
   private var free: [Int] = []
   private var nextSerial: UInt32 = 1
   private var listeners: [Socket] = []
   /// No client is accepted before this time.
-  private var pausedUntil: UInt64?
+  private var pausedUntil: Instant?
   private var connecting = CircularBuffer<Timeout>()
   private var awaitingFirstByte = CircularBuffer<Timeout>()
   /// Sessions that used up their fair turn and have more to move.
@@ -86,12 +87,12 @@ final class ProxyReactor {
   /// Milliseconds until the next timeout; -1 if there is none.
   private var waitMilliseconds: Int32 {
     if !unfinished.isEmpty { return 0 }
-    var next = pausedUntil ?? .max
+    var next = pausedUntil ?? .distantFuture
     if let timeout = connecting.first { next = min(next, timeout.at) }
     if let timeout = awaitingFirstByte.first { next = min(next, timeout.at) }
-    if next == .max { return -1 }
+    if next == .distantFuture { return -1 }
     let now = shared.now
-    return next <= now ? 0 : Int32(clamping: (next - now) / 1_000_000 + 1)
+    return next <= now ? 0 : Int32(clamping: (next.nanoseconds - now.nanoseconds) / 1_000_000 + 1)
   }
 
   private func dispatch(_ ready: Poller.Ready) {
@@ -137,7 +138,7 @@ final class ProxyReactor {
       guard shared.reserve() else {
         shared.reportOncePerMinute(
           .connectionLimitReached(limit: options.maxConnections), as: "full")
-        return pauseAccepting(milliseconds: 20)
+        return pauseAccepting(for: .milliseconds(20))
       }
       switch listener.accept() {
       case .success(let client?) where client.handle >= options.descriptorCeiling:
@@ -158,12 +159,12 @@ final class ProxyReactor {
   /// pauses accepting.
   func pauseForResources(_ text: String) {
     shared.reportOncePerMinute(.noDescriptors(text), as: "lack")
-    pauseAccepting(milliseconds: 100)
+    pauseAccepting(for: .milliseconds(100))
   }
 
-  private func pauseAccepting(milliseconds: UInt64) {
+  private func pauseAccepting(for pause: Duration) {
     if pausedUntil == nil { for listener in listeners { poller.unwatch(listener) } }
-    pausedUntil = now + milliseconds * 1_000_000
+    pausedUntil = now + pause
   }
 
   private func resumeAccepting() {
@@ -248,7 +249,7 @@ final class ProxyReactor {
   }
 
   private func makeTimeout(_ time: TimeAmount, _ session: ProxySession) -> Timeout {
-    Timeout(at: now + UInt64(time.nanoseconds), slot: session.slot, serial: session.serverSerial)
+    Timeout(at: now + Duration(time), slot: session.slot, serial: session.serverSerial)
   }
 
   private func handleTimeouts() {
@@ -282,7 +283,7 @@ final class ProxyReactor {
 
   // MARK: Commands
 
-  private func closeConnections(_ id: BackendTable.ID, heardBefore moment: UInt64) {
+  private func closeConnections(_ id: BackendTable.ID, heardBefore moment: Instant) {
     var count = 0
     var name: HostPort?
     for session in sessions.compactMap({ $0 })
@@ -297,8 +298,8 @@ final class ProxyReactor {
   /// The bytes are encrypted, so an answer is taken for complete once the server spoke last.
   private func closeQuietConnections() {
     for session in sessions.compactMap({ $0 })
-    where session.phase == .open && now > session.connectedAt + 300_000_000 {
-      let pause: UInt64 = session.lastReceivedAt >= session.lastSentAt ? 30_000_000 : 500_000_000
+    where session.phase == .open && now > session.connectedAt + .milliseconds(300) {
+      let pause = Duration.milliseconds(session.lastReceivedAt >= session.lastSentAt ? 30 : 500)
       guard now > max(session.lastReceivedAt, session.lastSentAt) + pause else { continue }
       close(session, reset: false)
     }

@@ -1,5 +1,7 @@
 // A client and its server, with the bytes that were read but not written yet, in both directions.
 
+import Basics
+
 /// The bytes on their way in one direction.
 struct Flow {
   /// Whether the source may have bytes: set by an event, cleared when a read finds nothing.
@@ -51,11 +53,11 @@ final class ProxySession {
   var slowServer: BackendTable.ID?
   /// The client's bytes so far, while they can be resent to another server.
   var hello: ClientHello? = ClientHello()
-  var connectedAt: UInt64 = 0
+  var connectedAt = Instant.zero
   /// When the server last sent something.
-  var lastReceivedAt: UInt64 = 0
+  var lastReceivedAt = Instant.zero
   /// When the client last did.
-  var lastSentAt: UInt64 = 0
+  var lastSentAt = Instant.zero
   /// From the client to the server, and back.
   var up = Flow()
   var down = Flow()

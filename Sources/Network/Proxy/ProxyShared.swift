@@ -1,5 +1,6 @@
 // The state that the threads of one proxy share: the servers, the number of clients, the log.
 
+import Basics
 import NIOCore
 import Synchronization
 
@@ -12,7 +13,7 @@ final class ProxyShared: Sendable {
   let loops = Mutex<[ProxyLoop]>([])
   private let log: @Sendable (ProxyNotice) -> Void
   /// When each rate-limited notice was last logged.
-  private let lastReported = Mutex<[String: UInt64]>([:])
+  private let lastReported = Mutex<[String: Instant]>([:])
   /// Called when a server failed a client.
   let onClientFailure = Mutex<(@Sendable (BackendTable.ID) -> Void)?>(nil)
 
@@ -26,8 +27,8 @@ final class ProxyShared: Sendable {
     table = Mutex(BackendTable(seed: seed, prefersChecked: options.check == .readyz))
   }
 
-  /// Nanoseconds of the monotonic clock.
-  var now: UInt64 { clock.now.uptimeNanoseconds }
+  /// The time of the event loop's clock.
+  var now: Instant { Instant(nanoseconds: clock.now.uptimeNanoseconds) }
 
   func report(_ notice: ProxyNotice) { log(notice) }
 
@@ -35,7 +36,7 @@ final class ProxyShared: Sendable {
   func reportOncePerMinute(_ notice: ProxyNotice, as key: String) {
     let now = now
     let isDue = lastReported.withLock { said in
-      if let last = said[key], now < last + 60_000_000_000 { return false }
+      if let last = said[key], now < last + .seconds(60) { return false }
       said[key] = now
       return true
     }

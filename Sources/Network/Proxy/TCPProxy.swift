@@ -1,3 +1,4 @@
+import Basics
 package import NIOCore
 import NIOPosix
 import Synchronization
@@ -131,7 +132,7 @@ package final class TCPProxy: Sendable {
       checks.checkSoon(id)
       let drain = shared.clock.scheduleTask(in: shared.options.drainGrace) { [self] in
         state.withLock { $0.drains[id] = nil }
-        broadcast(.closeConnections(id, heardBefore: .max))
+        broadcast(.closeConnections(id, heardBefore: .distantFuture))
       }
       state.withLock { $0.drains[id] = drain }
     }
@@ -182,7 +183,7 @@ package final class TCPProxy: Sendable {
   /// connection is closed between two requests. Returns when none is left, or after a second.
   package func dismissClients() async {
     for listener in state.withLock({ $0.listeners }) { listener.ignoreNewClients() }
-    let end = shared.now + 1_000_000_000
+    let end = shared.now + .seconds(1)
     repeat {
       broadcast(.closeQuietConnections)
       guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }

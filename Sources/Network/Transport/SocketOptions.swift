@@ -1,3 +1,4 @@
+import Basics
 import Glibc
 package import NIOCore
 import NIOPosix
@@ -12,11 +13,11 @@ enum SocketOptions {
 
   /// The options of one connection.
   ///
-  /// - Parameter unacknowledgedMilliseconds: how long sent bytes may stay unacknowledged before the
+  /// - Parameter unacknowledgedTimeout: how long sent bytes may stay unacknowledged before the
   ///   kernel closes the connection (TCP_USER_TIMEOUT).
-  static func connection(unacknowledgedMilliseconds: Int) -> [Setting] {
+  static func connection(unacknowledgedTimeout: Duration) -> [Setting] {
     var tcp = [(TCP_KEEPIDLE, 15), (TCP_KEEPINTVL, 5), (TCP_KEEPCNT, 3)]
-    if let limit = CInt(exactly: unacknowledgedMilliseconds) {
+    if let limit = CInt(exactly: unacknowledgedTimeout.wholeMilliseconds) {
       tcp.append((TCP_USER_TIMEOUT, Int(limit)))
     }
     return [

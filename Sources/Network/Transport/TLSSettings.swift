@@ -23,7 +23,7 @@ package struct ClientTLS: Sendable {
 ///
 /// The handshake proves that the peer has its certificate's private key; the callback decides
 /// whether that key is accepted. NIOSSL skips the callback if verification is off, so it is always
-/// on. Without explicit trust roots NIOSSL loads all of the machine's public authorities, so the
+/// on. Without explicit trust roots NIOSSL loads all of the machine's public CAs, so the
 /// node's own certificate is given, although nothing is checked against it. A resumed session skips
 /// the callback too, so servers must check the key on every connection.
 package enum TLSSettings {

@@ -81,7 +81,7 @@ package enum API {
   package static let components = Get<ComponentsAnswer>(.GET, "/v1/kubernetes", .local)
   package static let changeComponents = Route<ComponentsChange, ProgressLine>(
     .POST, "/v1/node/kubernetes", .local)
-  package static let rotateAuthority = Route<LocalRotation, ProgressLine>(
+  package static let rotateCA = Route<LocalRotation, ProgressLine>(
     .POST, "/v1/node/rotate-ca", .local)
 
   // MARK: Membership, between nodes
@@ -99,7 +99,7 @@ package enum API {
   /// The digests of all files that settings have named.
   package static let settingFiles = Get<[String]>(
     .GET, "/v1/handover/files", .controlPlane, on: .cluster)
-  package static let standing = Get<SelfAnswer>(.GET, "/v1/self", .anyKey)
+  package static let membershipState = Get<SelfAnswer>(.GET, "/v1/self", .anyKey)
   package static let membership = Get<JoinAnswer>(.GET, "/v1/membership", .anyKey)
   package static let succession = Route<SuccessionNotice, SuccessionAnswer>(
     .POST, "/v1/succession", .anyKey)
@@ -121,9 +121,9 @@ package enum API {
     .POST, "/v1/kubernetes/alerts", .member, on: .cluster)
   package static let withdraw = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/withdraw", .peer, on: .cluster)
-  package static let authority = Get<CAAnswer>(
+  package static let ca = Get<CAAnswer>(
     .GET, "/v1/kubernetes/authority", .member, on: .cluster)
-  package static let adoptAuthority = Route<Nothing, Nothing>(
+  package static let adoptCA = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/authority", .controlPlane, on: .cluster)
 
   // MARK: The settings, rollouts and users of Kubernetes
@@ -152,7 +152,7 @@ package enum API {
   /// Has a worker fetch the programs of a server. The answer has those that are still missing.
   package static let completePrograms = Route<Nothing, [String]>(
     .POST, "/v1/programs/complete", .peer, on: .cluster)
-  /// The same for kubectl.
+  /// Makes the agent fetch kubectl.
   package static let fetchKubectl = Route<Nothing, [String]>(.POST, "/v1/programs/kubectl", .local)
   /// A part of restic or another tool, by the parameters `name` and `offset`.
   package static let tool = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
@@ -199,7 +199,8 @@ package enum API {
   /// What a confirmed log says about the volume of the parameter `volume`.
   package static let volumePlace = Get<VolumeLocation>(
     .GET, "/v1/volumes/place", .member, on: .cluster)
-  /// An archive of that volume, and the digest of its folder. Only for the node that it moves to.
+  /// An archive of that volume, and the digest of its directory. Only for the node that it moves
+  /// to.
   package static let volumeContent = Get<[UInt8]>(
     .GET, "/v1/volumes/content", .anyKey, on: .cluster)
   package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
@@ -218,8 +219,8 @@ package enum API {
     .POST, "/v1/objects/blocks", .controlPlane, on: .cluster)
   package static let testify = Route<[AuthorQuery], [AuthorEvidence]>(
     .POST, "/v1/objects/testimony", .controlPlane, on: .cluster)
-  /// The node that has the folder of the parameter `volume`, if only in its trash; else empty. The
-  /// parameter `node` says where the volume's object had it.
+  /// The node that has the directory of the parameter `volume`, if only in its trash; else empty.
+  /// The parameter `node` says where the volume's object had it.
   package static let volumeTrace = Get<String>(.GET, "/v1/volumes/trace", .local)
   package static let undo = Route<UndoRequest, ProgressLine>(.POST, "/v1/objects/undo", .local)
   /// The body is a key of the datastore.

@@ -55,7 +55,7 @@ package struct BackupStatus: Codable, Sendable {
 
   /// What `status` and `doctor` say.
   package var report: BackupReport {
-    let age = Age(milliseconds: ageSeconds &* 1000)
+    let age = Age(.seconds(ageSeconds))
     var problem = ageSeconds > limitSeconds ? "the next is overdue" : nil
     if hasRetiredCA == true { problem = "its Kubernetes CA is retired: take a new one" }
     if let doubt { problem = "the last one here may lack changes: \(doubt)" }

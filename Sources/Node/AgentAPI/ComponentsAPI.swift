@@ -46,7 +46,7 @@ package struct ComponentsAnswer: Codable, Sendable {
   }
 
   package var schemaVersion: Int = 1
-  /// The folder with the programs.
+  /// The directory with the programs.
   package var folder: String
   /// Their release; nil until they are accepted.
   package var version: String?

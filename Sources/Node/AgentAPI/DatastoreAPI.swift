@@ -67,7 +67,7 @@ package struct DatastoreAnswer: Codable, Sendable {
   package var isDiskTooSlow: Bool?
   /// The nodes whose objects differ from this node's, while no majority has decided between them.
   package var differsFrom: [String]?
-  /// The folder with objects that this node set aside, because a majority had others.
+  /// The directory with objects that this node set aside, because a majority had others.
   package var outvotedObjects: String?
   package var leader: String?
   /// For how long this node has known that leader, or none; nil from earlier versions.

@@ -31,7 +31,7 @@ package struct HealthAnswer: Codable, Sendable {
     HealthAnswer(Health(noAgent: reason))
   }
 
-  /// The same answer as a `Health` value.
+  /// This answer as a `Health` value.
   package var health: Health {
     Health(
       assertions.map {

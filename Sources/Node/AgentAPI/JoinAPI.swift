@@ -190,7 +190,7 @@ package struct EndpointsAnswer: Codable, Sendable, Equatable {
 
 /// A file for a joining node.
 package struct BundleFile: Codable, Equatable, Sendable {
-  /// The path below the folder, with slashes.
+  /// The path below the directory, with slashes.
   package var path: String
   /// Base64.
   package var content: String

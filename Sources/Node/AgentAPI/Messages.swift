@@ -237,9 +237,9 @@ package struct ProgressLine: Codable, Sendable {
 /// `GET /v1/self`: what the answering node knows about the owner of a key.
 package struct SelfAnswer: Codable, Sendable {
   /// What the owner of a key is to the cluster.
-  package enum Standing: String, Codable, Sendable { case member, departed, unknown }
+  package enum MembershipState: String, Codable, Sendable { case member, departed, unknown }
 
-  package var standing: Standing
+  package var standing: MembershipState
   package var cluster: String
   package var departure: NodeFile.DepartureRecord?
   /// The index of the event that made it a worker; nil for other nodes.
@@ -252,7 +252,7 @@ package struct SelfAnswer: Codable, Sendable {
   package var alerts: [Alert]?
 
   package init(
-    standing: Standing, cluster: String, departure: NodeFile.DepartureRecord? = nil,
+    standing: MembershipState, cluster: String, departure: NodeFile.DepartureRecord? = nil,
     workerSince: UInt64? = nil, endpoints: EndpointsAnswer? = nil, alerts: [Alert]? = nil
   ) {
     self.standing = standing

@@ -15,7 +15,7 @@ package struct NotRunning: Error, Sendable, CustomStringConvertible {
   /// The reason and the next step. Each command ends a line, so that it can be copied.
   package var description: String { AgentAbsence(in: directory).lines.joined(separator: "\n") }
 
-  /// The same in one line.
+  /// The description in one line.
   package var line: String { AgentAbsence(in: directory).lines.joined(separator: ". ") }
 }
 

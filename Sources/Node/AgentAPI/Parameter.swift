@@ -1,6 +1,6 @@
 // The parameters of queries. Clients and servers know their names and spellings only from here.
 
-import Basics
+package import Basics
 package import Membership
 import Platform
 

@@ -97,7 +97,7 @@ package struct CAAnswer: Codable, Sendable {
 package struct RotationNotice: Codable, Equatable, Sendable {
   /// The SHA-256 of the certificate to trust, in hex.
   package var certificate: String
-  /// That of the certificate to give up; nil while both are trusted.
+  /// The SHA-256 of the certificate to give up; nil while both are trusted.
   package var retired: String?
 
   package init(_ rotation: CARotation) {

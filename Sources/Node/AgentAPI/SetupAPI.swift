@@ -7,14 +7,14 @@ import Projections
 /// What one node has to run with, as a leader has confirmed it.
 package struct NodeSettings: Codable, Equatable, Sendable {
   /// The step of a rollout that this node has to take.
-  package struct Turn: Codable, Equatable, Sendable {
+  package struct RolloutStep: Codable, Equatable, Sendable {
     /// The indexes of the rollout's first event, and of the one with this step.
     package var rollout: UInt64
     package var index: UInt64
     package var task: RolloutPlan.Purpose
     package var component: Component?
     package var folder: String
-    /// The `ProgramSet` that the node fetches in place of that folder.
+    /// The `ProgramSet` that the node fetches in place of that directory.
     package var programs: String?
   }
 
@@ -23,7 +23,7 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   /// Whether the log has settings at all.
   package var isRecorded: Bool = false
   package var components: [Component: [String: String]] = [:]
-  package var turn: Turn?
+  package var turn: RolloutStep?
   /// The cluster's `ProgramSet`. Release 0.3.0 sends neither this nor what follows.
   package var programs: String?
   package var trashGivesWay: Bool?
@@ -48,9 +48,9 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     guard let rollout = setup.rollout, rollout.isMoving, let step = rollout.position.step,
       step.node == member.id
     else { return }
-    turn = Turn(
+    turn = RolloutStep(
       rollout: rollout.index, index: rollout.positionIndex, task: rollout.plan.task,
-      component: step.component, folder: rollout.plan.folder,
+      component: step.component, folder: rollout.plan.directory,
       programs: rollout.plan.programs?.description)
   }
 

@@ -4,9 +4,9 @@ import Basics
 package import Membership
 package import Projections
 
-/// The leader's request about a volume. The answer is its folder; empty if there is none.
+/// The leader's request about a volume. The answer is its directory; empty if there is none.
 package struct VolumeRequest: Codable, Equatable, Sendable {
-  /// `find` takes a folder out of the trash, and `look` leaves it there.
+  /// `find` takes a directory out of the trash, and `look` leaves it there.
   package enum Action: String, Codable, Sendable { case make, find, look, trash }
 
   package var action: Action
@@ -33,7 +33,7 @@ package struct VolumeChange: Codable, Sendable {
   package var originals: [String]?
   /// The beginning of the id of the backup, which may be another cluster's.
   package var snapshot: String?
-  /// Whether a move takes the folder that the node has, in place of the data in use.
+  /// Whether a move takes the directory that the node has, in place of the data in use.
   package var usesFolder: Bool?
   package var isDryRun: Bool = false
   package var isForced: Bool = false
@@ -93,7 +93,7 @@ package struct VolumeInventory: Codable, Sendable {
   package static let onlyRoom: String = "none"
   package static let onlyNames: String = "names"
 
-  /// The folder of its volumes.
+  /// The directory of its volumes.
   package var folder: String
   /// The bytes that it can take without an eviction of pods; nil if that is not known.
   package var room: Int64?
@@ -101,7 +101,7 @@ package struct VolumeInventory: Codable, Sendable {
   package var sizes: [String: Int64] = [:]
   /// The names of all its volumes; nil from release 0.4.0.
   package var names: [String]?
-  /// Those of them whose folder is a symbolic link. This and the next are nil before 0.6.0.
+  /// The volumes whose directory is a symbolic link. This and the next are nil before 0.6.0.
   package var links: [String]?
   package var copies: [VolumeList.Copy]?
   package var trash: [VolumeList.Trashed] = []
@@ -115,7 +115,7 @@ package struct VolumeInventory: Codable, Sendable {
 /// Where the log has a volume, and where it is going.
 package struct VolumeLocation: Codable, Sendable {
   /// A transfer that is under way.
-  package struct Way: Codable, Sendable {
+  package struct ActiveTransfer: Codable, Sendable {
     package var index: UInt64
     /// The key of the node that gets the volume.
     package var receiver: String
@@ -143,7 +143,7 @@ package struct VolumeLocation: Codable, Sendable {
 
   /// Nil if it has never moved.
   package var node: String?
-  package var way: Way?
+  package var way: ActiveTransfer?
   /// Whether its claim turns its backups off; nil if that is not known.
   package var isOptedOut: Bool?
 
@@ -152,7 +152,7 @@ package struct VolumeLocation: Codable, Sendable {
     node = state.placements[volume]?.value.node
     guard let transfer = state.transfers[volume] else { return }
     let receiver = cluster.node(transfer.value.to).flatMap { $0.isActive ? $0.record.key : nil }
-    var way = Way(index: transfer.index, receiver: receiver?.description ?? "")
+    var way = ActiveTransfer(index: transfer.index, receiver: receiver?.description ?? "")
     way.original = transfer.value.original
     way.group = transfer.value.group?.id
     way.stage = way.group.flatMap(state.stage)

@@ -1,5 +1,6 @@
 // What a node's datastore needs from its host, and its options.
 
+package import Basics
 package import EtcdAPI
 package import Logging
 package import Raft
@@ -19,10 +20,10 @@ package struct DatastoreHost: Sendable {
   package var abstains: @Sendable (Bool) -> Void
   /// Examines a copy of the records in another process, as damage could end this one. Returns what
   /// is damaged; nil if nothing is.
-  package var examine: @Sendable (_ folder: String) throws -> String?
+  package var examine: @Sendable (_ directory: String) throws -> String?
   package var randomNumber: @Sendable () -> UInt64
-  /// Nanoseconds of a clock that never goes back.
-  package var clock: @Sendable () -> UInt64
+  /// Reads a clock that never goes back.
+  package var clock: @Sendable () -> Instant
   package var logger: Logger
 
   package init(
@@ -32,7 +33,7 @@ package struct DatastoreHost: Sendable {
     progressed: @escaping @Sendable (DatastoreProgress) -> Void,
     abstains: @escaping @Sendable (Bool) -> Void,
     examine: @escaping @Sendable (String) throws -> String?,
-    randomNumber: @escaping @Sendable () -> UInt64, clock: @escaping @Sendable () -> UInt64,
+    randomNumber: @escaping @Sendable () -> UInt64, clock: @escaping @Sendable () -> Instant,
     logger: Logger
   ) {
     self.send = send
@@ -66,14 +67,14 @@ package struct DatastoreHost: Sendable {
 package struct DatastoreOptions: Sendable {
   package var cluster: UInt64
   package var node: PeerID
-  /// An existing folder.
+  /// An existing directory.
   package var directory: String
   /// The members with which the datastore began.
   package var founders: DatastoreRoles
   /// The size at which the store takes no more data, in bytes, until the node gets another one.
   package var sizeLimit = 2 << 30
-  /// Seconds after which a silent watch gets the current revision.
-  package var progressInterval = 600.0
+  /// The time after which a silent watch gets the current revision.
+  package var progressInterval: Duration = .seconds(600)
   /// Whether this node may have forgotten votes and acknowledgements.
   package var isDoubtful = false
   /// Whether that is because its files were damaged or lost. It never leads without objects then.

@@ -1,5 +1,6 @@
 // Measures what etcd's alerts ask about a member.
 
+import Basics
 import Datastore
 package import EtcdAPI
 import Monitoring
@@ -13,13 +14,13 @@ struct DatastoreMeter {
   let flushes: FlushTimes
   private var leader: PeerID?
   /// For each peer, the last heartbeat that was timed.
-  private var probes: [PeerID: (context: UInt64, sent: UInt64, isAnswered: Bool)] = [:]
-  /// The pause between two timed heartbeats, and when one counts as lost, in nanoseconds.
-  private static let probe: (pause: UInt64, limit: UInt64) = (1_000_000_000, 10_000_000_000)
+  private var probes: [PeerID: (context: UInt64, sent: Instant, isAnswered: Bool)] = [:]
+  /// The pause between two timed heartbeats, and when one counts as lost.
+  private static let probe = (pause: Duration.seconds(1), limit: Duration.seconds(10))
 
-  init(clock: @escaping @Sendable () -> UInt64) { flushes = FlushTimes(clock: clock) }
+  init(clock: @escaping @Sendable () -> Instant) { flushes = FlushTimes(clock: clock) }
 
-  mutating func record(_ effects: DatastoreEffects, leader: PeerID?, at now: UInt64) {
+  mutating func record(_ effects: DatastoreEffects, leader: PeerID?, at now: Instant) {
     if leader != self.leader, leader != nil { measured.leaderChanges += 1 }
     self.leader = leader
     for (_, answer) in effects.answers {
@@ -39,7 +40,7 @@ struct DatastoreMeter {
     }
   }
 
-  mutating func received(_ message: Message, at now: @autoclosure () -> UInt64) {
+  mutating func received(_ message: Message, at now: @autoclosure () -> Instant) {
     guard case .heartbeatResponse(let response) = message.body, let probe = probes[message.from],
       probe.context == response.context, !probe.isAnswered
     else { return }
@@ -51,9 +52,9 @@ struct DatastoreMeter {
 /// How long the records' thread took to write them.
 final class FlushTimes: Sendable {
   fileprivate let histogram = Mutex(Histogram())
-  private let clock: @Sendable () -> UInt64
+  private let clock: @Sendable () -> Instant
 
-  fileprivate init(clock: @escaping @Sendable () -> UInt64) { self.clock = clock }
+  fileprivate init(clock: @escaping @Sendable () -> Instant) { self.clock = clock }
 
   func measure(_ write: () throws -> Void) rethrows {
     let start = clock()

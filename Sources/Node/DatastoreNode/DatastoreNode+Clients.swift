@@ -1,5 +1,6 @@
 // What clients ask of this node's datastore.
 
+import Basics
 package import Datastore
 import DatastoreStorage
 package import EtcdAPI
@@ -25,9 +26,9 @@ extension DatastoreNode: EtcdBackend {
 
   package var members: [EtcdMember] { host.members() }
 
-  package var secondsWithoutLeader: Double {
-    guard replica.leader == nil else { return 0 }
-    return Double(host.clock() - min(host.clock(), replica.leaderSince)) / 1e9
+  package var timeWithoutLeader: Duration {
+    guard replica.leader == nil else { return .zero }
+    return host.clock().elapsed(since: replica.leaderSince)
   }
 
   package var isFull: Bool { size.counted > sizeLimit || isDiskFull }

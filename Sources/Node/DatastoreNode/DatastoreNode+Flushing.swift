@@ -1,6 +1,7 @@
 // Writes the records to their file from time to time. If the disk is full, it tries again until
 // there is space, and this node takes no writes meanwhile.
 
+import Basics
 import Datastore
 import DatastoreStorage
 import Logging
@@ -11,20 +12,20 @@ import Replication
 extension DatastoreNode {
   /// Records are written to their file when they take so much memory, or after so long.
   private static let flush = (
-    bytes: 8 << 20, interval: 10_000_000_000 as UInt64, pause: 100_000_000 as UInt64,
-    retry: 1_000_000_000 as UInt64
+    bytes: 8 << 20, interval: Duration.seconds(10), pause: Duration.milliseconds(100),
+    retry: Duration.seconds(1)
   )
   /// An idle Kubernetes renews a few Leases. A flush writes far more pages than they fill, and
   /// nobody would miss them if the log were damaged. So they wait longer.
-  private static let leaseInterval: UInt64 = 60_000_000_000
+  private static let leaseInterval = Duration.seconds(60)
   private static let leasePrefixes = ["leases", "masterleases", "peerserverleases"]
     .map { Array("/registry/\($0)/".utf8) }
-  /// How long upkeep may keep the next flush waiting, in nanoseconds.
-  private static let upkeepTurn: UInt64 = 250_000_000
+  /// How long maintenance may keep the next flush waiting.
+  private static let maintenanceTurn = Duration.milliseconds(250)
 
   /// Gives the thread of the records its next work, if it is idle.
   /// - Parameter isWanted: Whether the records are old, or a peer waits for newer ones.
-  func flushIfDue(_ now: UInt64, isWanted: Bool = false) {
+  func flushIfDue(_ now: Instant, isWanted: Bool = false) {
     isFlushWanted = isFlushWanted || isWanted
     guard !isFlushing, !isStopped, blockedJobs == nil else { return }
     let isLarge = replica.store.unflushedSize >= Self.flush.bytes
@@ -35,13 +36,13 @@ extension DatastoreNode {
       isFlushWanted = false
       flushedCompaction = replica.store.compacted
       work(replica.takeFlush(), now)
-    } else if upkeep.hasWork, !isFlushBlocked {
+    } else if maintenance.hasWork, !isFlushBlocked {
       work(nil, now)
     }
   }
 
   /// Returns whether what the records lack has waited long enough. Reads all their keys.
-  func isOld(at now: UInt64) -> Bool {
+  func isOld(at now: Instant) -> Bool {
     guard replica.position.index > flushedIndex else { return false }
     // In a full store, clients wait for the effect of a compaction.
     guard !isFull else { return now >= lastFlush + Self.flush.retry }
@@ -53,34 +54,35 @@ extension DatastoreNode {
     return !hasOnlyLeases || now >= lastFlush + Self.leaseInterval
   }
 
-  /// Writes a flush, and then gives upkeep its turn.
-  private func work(_ flush: Store.Flush?, _ now: UInt64) {
+  /// Writes a flush, and then gives maintenance its turn.
+  private func work(_ flush: Store.Flush?, _ now: Instant) {
     isFlushing = true
     let position = replica.storedPosition
     let records = records
     let log = log
     let loop = loop
     let needed = neededIndex(now)
-    let before = upkeep
-    let folders = folders
+    let before = maintenance
+    let directories = directories
     let clock = host.clock
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute { [flushes = meter.flushes] in
-      var upkeep = before
+      var maintenance = before
       let result = Result { () throws -> RecordsSize in
         if let flush {
-          if flush.replacesAll { upkeep.discardCopy() }
+          if flush.replacesAll { maintenance.discardCopy() }
           try flushes.measure { try records.write(flush, at: position, log) }
           log.store(Snapshot(position), keepingAfter: needed)
-          upkeep.isCleaning = true
+          maintenance.isCleaning = true
         }
-        let end = clock() + Self.upkeepTurn
-        while upkeep.hasWork, clock() < end { try upkeep.step(records, folders) }
-        // If the upkeep has failed, the current records remain in use.
-        return try ((try? upkeep.outcome?.get()) ?? records).size()
+        let end = clock() + Self.maintenanceTurn
+        while maintenance.hasWork, clock() < end { try maintenance.step(records, directories) }
+        // If the maintenance has failed, the current records remain in use.
+        return try ((try? maintenance.outcome?.get()) ?? records).size()
       }
-      if case .failure(let error) = result { upkeep.giveUp(DatastoreFault(describing: error)) }
-      loop.execute { [upkeep] in node.value.worked(flush, position.index, upkeep, result) }
+      if case .failure(let error) = result { maintenance.giveUp(DatastoreFault(describing: error)) }
+      loop.execute { [maintenance] in node.value.worked(flush, position.index, maintenance, result)
+      }
     }
   }
 
@@ -90,8 +92,8 @@ extension DatastoreNode {
   ) {
     isFlushing = false
     isFlushBlocked = false
-    upkeep = done
-    upkeep.outcome = nil
+    maintenance = done
+    maintenance.outcome = nil
     let before = size.file
     switch result {
     case .success(let size):

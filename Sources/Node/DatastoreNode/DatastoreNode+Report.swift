@@ -1,5 +1,6 @@
 // What operators see of a node's datastore.
 
+import Basics
 import Datastore
 import DatastoreStorage
 import EtcdAPI
@@ -38,8 +39,8 @@ package struct DatastoreReport: Sendable {
   package var size: Int
   package var sizeLimit: Int
   package var leader: PeerID?
-  /// For how many nanoseconds this node has known that leader, or none.
-  package var leadershipAge: UInt64
+  /// How long this node has known that leader, or none.
+  package var leadershipAge: Duration
   /// Nil if this node does not lead.
   package var members: [PeerID: Member]?
   /// The members whose objects differ from those here, if no majority has decided for these.
@@ -50,8 +51,8 @@ package struct DatastoreReport: Sendable {
   package var latency: DatastoreLatency
   /// How long the disk took to make entries of the log durable.
   package var syncs: Histogram
-  /// For how many nanoseconds the disk has hung; nil if it does not hang.
-  package var hangingTime: UInt64?
+  /// How long the disk has hung; nil if it does not hang.
+  package var hangingTime: Duration?
   package var isDiskTooSlow: Bool
 }
 
@@ -61,7 +62,7 @@ extension DatastoreNode {
     let raft = replica.raft
     let now = host.clock()
     let members = raft.progress.map { progress in
-      let age = now - min(now, progress.lastContact ?? 0)
+      let age = now.elapsed(since: Instant(nanoseconds: progress.lastContact ?? 0))
       return (
         progress.id,
         DatastoreReport.Member(
@@ -76,7 +77,7 @@ extension DatastoreNode {
       keys: store.isLoading ? nil : store.keyCount, isLoading: store.isLoading,
       awaitsCopy: store.awaitsCopy, localConnections: service?.localConnectionCount ?? 0,
       size: size.counted + store.unflushedSize, sizeLimit: sizeLimit, leader: replica.leader,
-      leadershipAge: now - min(now, replica.leaderSince),
+      leadershipAge: now.elapsed(since: replica.leaderSince),
       members: replica.isLeader ? Dictionary(uniqueKeysWithValues: members) : nil,
       differing: replica.areObjectsInDoubt ? replica.differingPeers : [],
       connections: service?.connectionCount ?? 0, watches: service?.watchCount ?? 0,
@@ -84,8 +85,8 @@ extension DatastoreNode {
       isDiskTooSlow: replica.isDiskTooSlow)
   }
 
-  /// Nanoseconds without an answer after which a member counts as out of contact.
-  private static let contactTimeout: UInt64 = 3_000_000_000
+  /// The time without an answer after which a member counts as out of contact.
+  private static let contactTimeout = Duration.seconds(3)
 
   /// Lends the replica for a question.
   package func withReplica<Answer>(_ question: (borrowing DatastoreReplica) -> Answer) -> Answer {

@@ -1,5 +1,6 @@
 // Gives the free pages of the records' file back to the disk: by itself, or for `etcdctl defrag`.
 
+import Basics
 import Datastore
 import DatastoreStorage
 import Logging
@@ -35,20 +36,20 @@ extension DatastoreNode {
   }
 
   /// Decides whether the file shrinks now.
-  func shrinkIfDue(_ now: UInt64) {
-    guard !isFlushing, !upkeep.isShrinking else { return }
+  func shrinkIfDue(_ now: Instant) {
+    guard !isFlushing, !maintenance.isShrinking else { return }
     if let first = shrinking.waiting.first {
       guard first.index <= flushedIndex else { return }
       shrinking.served = shrinking.waiting.filter { $0.index <= flushedIndex }.map(\.answer)
       shrinking.waiting.removeFirst(shrinking.served.count)
-      upkeep.isShrinking = true
+      maintenance.isShrinking = true
     } else {
       let members = replica.raft.configuration
       let place =
         members.voters.count { $0 < options.node }
         + members.learners.count { $0 < options.node }
       // A copy that is being loaded fills the free pages.
-      upkeep.isShrinking = shrinking.schedule.isDue(
+      maintenance.isShrinking = shrinking.schedule.isDue(
         used: size.used, free: replica.store.isLoading ? 0 : size.free, place: place, at: now)
     }
   }

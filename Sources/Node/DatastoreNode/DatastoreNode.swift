@@ -4,6 +4,7 @@
 // thread only to be written. Two more threads write: one the log, whose syncs clients wait for, and
 // one the records, which keep no client waiting. A third copies and removes whole files.
 
+import Basics
 package import Datastore
 import DatastoreStorage
 package import EtcdAPI
@@ -20,7 +21,7 @@ package final class DatastoreNode {
   let loop: any EventLoop
   private let threads: MultiThreadedEventLoopGroup
   let log: RequestLog
-  let folders: RecordDirectories
+  let directories: RecordDirectories
   var records: RecordStore
   let recordThread: any EventLoop
   let copyThread: any EventLoop
@@ -38,15 +39,15 @@ package final class DatastoreNode {
   package private(set) var appliedTimes: AppliedTimes = .init()
   private var willRun = false
   private var timer: Scheduled<Void>?
-  private var timerDue = UInt64.max
-  private var nextSecond: UInt64 = 0
+  private var timerDue = Instant.distantFuture
+  private var nextSecond = Instant.zero
   private var reported: DatastoreProgress?
   private var reportedIndex: UInt64 = 0
-  private var nextReport: UInt64 = 0
-  /// Whether the thread of the records has work. It then has `upkeep`, too.
+  private var nextReport = Instant.zero
+  /// Whether the thread of the records has work. It then has `maintenance`, too.
   var isFlushing = false
   var isFlushWanted = false
-  var upkeep = RecordMaintenance()
+  var maintenance = RecordMaintenance()
   var shrinking = ShrinkQueue()
   /// Whether the last flush found no space on the disk.
   var isFlushBlocked = false
@@ -66,7 +67,7 @@ package final class DatastoreNode {
   var flushedIndex: Index
   /// The revision up to which the last flush was compacted.
   var flushedCompaction: Revision
-  var lastFlush: UInt64
+  var lastFlush: Instant
   var size: RecordsSize
   /// The counted size above which the store takes no more data, in bytes.
   package var sizeLimit: Int
@@ -81,8 +82,8 @@ package final class DatastoreNode {
     meter = DatastoreMeter(clock: host.clock)
     isDoubtStored = options.isDoubtful
     log = try RequestLog(directory: options.directory)
-    folders = try RecordDirectories(in: options.directory)
-    records = try RecordStore(directory: folders.current)
+    directories = try RecordDirectories(in: options.directory)
+    records = try RecordStore(directory: directories.current)
     let (summary, position) = try records.state(foundedBy: options.founders)
     if log.term(at: position.index) != position.term {
       // A crash interrupted the installation of a snapshot.
@@ -245,9 +246,9 @@ package final class DatastoreNode {
       guard !isStopped else { return }
       self.size = size
       flushedIndex = position.index
-      upkeep.isCleaning = true
-      if let smaller = upkeep.smaller { recordThread.execute { smaller.discard() } }
-      upkeep.smaller = nil
+      maintenance.isCleaning = true
+      if let smaller = maintenance.smaller { recordThread.execute { smaller.discard() } }
+      maintenance.smaller = nil
       replica.restore(store, at: position)
       let blocked = blockedJobs ?? []
       blockedJobs = nil
@@ -283,14 +284,14 @@ package final class DatastoreNode {
   }
 
   /// Sets the timer. An earlier one stays, since most deadlines move before they come.
-  private func schedule(_ deadline: UInt64) {
+  private func schedule(_ deadline: Instant) {
     guard deadline < timerDue else { return }
     timer?.cancel()
     timerDue = deadline
     let node = NIOLoopBound(self, eventLoop: loop)
-    let delay = Int64(clamping: deadline - min(deadline, host.clock()))
+    let delay = deadline.elapsed(since: host.clock()).wholeNanoseconds
     timer = loop.scheduleTask(in: .nanoseconds(delay)) {
-      node.value.timerDue = .max
+      node.value.timerDue = .distantFuture
       node.value.run()
     }
   }
@@ -298,8 +299,8 @@ package final class DatastoreNode {
   private func everySecond() {
     guard !isStopped else { return }
     let now = host.clock()
-    nextSecond = now.nextMultiple(of: 1_000_000_000)
-    service?.tick(at: Double(now) / 1e9)
+    nextSecond = now.nextMultiple(of: .seconds(1))
+    service?.tick(at: now)
     watchDisk()
     guard !isStopped else { return }
     endStalledTransfers(now)
@@ -357,7 +358,7 @@ package final class DatastoreNode {
       recordThread.submit { if let flush { try? records.write(flush, at: position, log) } }
     }.hop(to: loop).assumeIsolated().whenComplete { [self] _ in
       // The last work of the threads may have replaced the records.
-      copyThread.execute { [current = self.records, smaller = upkeep.smaller] in
+      copyThread.execute { [current = self.records, smaller = maintenance.smaller] in
         smaller?.discard()
         current.close()
         promise.succeed()

@@ -1,5 +1,6 @@
 // Writes the log on a thread of its own, all that waits at once.
 
+import Basics
 import DatastoreStorage
 import Monitoring
 import NIOCore
@@ -21,14 +22,14 @@ final class LogAppender: Sendable {
   /// Called on the writing thread with jobs that became durable, in order, or with the reason why
   /// the node must stop.
   private let completion: @Sendable (Result<[AppendJob], DatastoreFault>) -> Void
-  /// Nanoseconds of a clock that never goes back.
-  private let clock: @Sendable () -> UInt64
+  /// Reads a clock that never goes back.
+  private let clock: @Sendable () -> Instant
 
   /// How long the thread waits for space on a full disk.
   private static let retryDelay = TimeAmount.seconds(1)
 
   init(
-    log: RequestLog, thread: any EventLoop, clock: @escaping @Sendable () -> UInt64,
+    log: RequestLog, thread: any EventLoop, clock: @escaping @Sendable () -> Instant,
     completion: @escaping @Sendable (Result<[AppendJob], DatastoreFault>) -> Void
   ) {
     self.log = log

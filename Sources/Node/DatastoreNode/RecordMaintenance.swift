@@ -2,6 +2,7 @@
 // unreadable, and shrinks the file. Both can take minutes, so they go in turns with the flushes.
 // Otherwise new records would pile up in memory.
 
+import Basics
 import DatastoreStorage
 
 /// The work on the records' file that is under way. It goes to their thread and comes back.
@@ -19,14 +20,14 @@ struct RecordMaintenance: Sendable {
 
   /// Does one step.
   /// - Throws: If the node cannot go on with `records` as they are.
-  mutating func step(_ records: RecordStore, _ folders: RecordDirectories) throws {
+  mutating func step(_ records: RecordStore, _ directories: RecordDirectories) throws {
     if isCleaning, smaller == nil {
       isCleaning = try records.clean()
       // Where clients compact all the time, there would never be a turn for the copy.
       if isCleaning || !isShrinking { return }
     }
     do {
-      if smaller == nil { smaller = try CompactedRecords(of: records, in: folders) }
+      if smaller == nil { smaller = try CompactedRecords(of: records, in: directories) }
       guard try smaller?.step() == true else { return }
     } catch {
       return giveUp(DatastoreFault(describing: error))
@@ -61,22 +62,22 @@ struct RecordMaintenance: Sendable {
 /// Decides when a file shrinks by itself.
 struct ShrinkSchedule {
   /// Since when the file has been too large.
-  private var since: UInt64?
+  private var since: Instant?
 
   /// Returns true when it is this node's turn, and again after as long a time.
   ///
   /// A file is too large if more than half of it is free, and that is worth a copy. This happens on
   /// all members at once. So each waits until those before it have had time for theirs.
   /// - Parameter place: The number of members that come before this one.
-  mutating func isDue(used: Int, free: Int, place: Int, at now: UInt64) -> Bool {
+  mutating func isDue(used: Int, free: Int, place: Int, at now: Instant) -> Bool {
     guard free > max(used, 64 << 20) else {
       since = nil
       return false
     }
     let start = since ?? now
     // 15 s, and the time of a copy at 20 MB/s.
-    let turn = 15_000_000_000 + 50 * UInt64(used)
-    let isDue = now >= start + UInt64(place + 1) * turn
+    let turn = Duration.seconds(15) + .nanoseconds(50 * used)
+    let isDue = now >= start + turn * (place + 1)
     since = isDue ? nil : start
     return isDue
   }

@@ -1,5 +1,6 @@
 // Reads what is left of a datastore whose files are damaged.
 
+import Basics
 package import Datastore
 import DatastoreStorage
 import Raft
@@ -12,7 +13,7 @@ package struct SalvagedDatastore {
   package private(set) var losses: [String] = []
 
   /// Reads the intact records, and applies as much of the log as possible.
-  /// - Parameter directory: The datastore's folder. Nothing in it is changed.
+  /// - Parameter directory: The datastore's directory. Nothing in it is changed.
   package init(directory: String) throws {
     let records = try SalvagedRecords(in: try RecordDirectories.newest(in: directory))
     store = try Store(disk: records, summary: records.summary)
@@ -42,7 +43,7 @@ package struct SalvagedDatastore {
     var replica = DatastoreReplica(
       raft: Machine.Options(id: 1, seed: 1), store: store, position: position,
       hardState: HardState(term: log.term(at: log.lastIndex) ?? 0, vote: 0, commit: index),
-      log: log, at: 0)
+      log: log, at: .zero)
     guard replica.takeEffects().halt == nil else {
       // The entry that failed may have left a part of its changes.
       return apply(log, through: min(replica.position.index, index - 1), from: &position)

@@ -7,6 +7,7 @@
 // The damage of one node must not reach others. So the copy is examined while it travels, and its
 // last byte, without which it cannot be used, waits for the result.
 
+import Basics
 import Datastore
 import DatastoreStorage
 import Logging
@@ -18,7 +19,7 @@ import Replication
 /// A snapshot on its way to another node.
 struct OutgoingSnapshot {
   let transfer: UInt64
-  let folder: String
+  let directory: String
   /// Whether the copy is still being made or examined.
   var isPreparing = true
   /// Nil until the copy is complete, and if it failed.
@@ -28,7 +29,7 @@ struct OutgoingSnapshot {
   var sent = 0
   var received = 0
   /// When the receiver last reported progress.
-  var lastProgress: UInt64
+  var lastProgress: Instant
 }
 
 /// A snapshot on its way to this node.
@@ -43,10 +44,10 @@ struct IncomingSnapshot {
 
 extension DatastoreNode {
   private static let partSize = 256 << 10
-  /// A transfer without progress for so long has failed, in nanoseconds.
-  private static let patience: UInt64 = 15_000_000_000
+  /// A transfer without progress for so long has failed.
+  private static let stallTimeout = Duration.seconds(15)
   /// For how long the log waits for a silent member that gets the records. Its size is limited too.
-  private static let logPatience: UInt64 = 600_000_000_000
+  private static let logRetention = Duration.seconds(600)
   /// The receiver syncs after so many bytes. Gigabytes at once would hold up its other syncs.
   private static let syncStep = 256 << 20
 
@@ -56,9 +57,9 @@ extension DatastoreNode {
   func sendSnapshot(to peer: PeerID) {
     guard outgoing[peer] == nil else { return }
     let transfer = host.randomNumber()
-    let folder = folders.outgoing(transfer)
+    let directory = directories.outgoing(transfer)
     outgoing[peer] = OutgoingSnapshot(
-      transfer: transfer, folder: folder, lastProgress: host.clock())
+      transfer: transfer, directory: directory, lastProgress: host.clock())
     host.logger.info("sending the datastore's records to \(name(of: peer))")
     let records = records
     let loop = loop
@@ -66,14 +67,14 @@ extension DatastoreNode {
     let node = NIOLoopBound(self, eventLoop: loop)
     copyThread.execute {
       let examination = Result {
-        try RecordDirectories.create(folder)
-        try records.copy(to: folder)
-        let file = try SnapshotFile(reading: folder)
+        try RecordDirectories.create(directory)
+        try records.copy(to: directory)
+        let file = try SnapshotFile(reading: directory)
         loop.execute { node.value.copied(file, transfer, for: peer) }
-        if let damage = try examine(folder) { throw DatastoreFault(damage) }
+        if let damage = try examine(directory) { throw DatastoreFault(damage) }
       }
       // `examined` gets the failure. A copy that cannot be removed only takes space.
-      if case .failure = examination { try? RecordDirectories.remove(folder) }
+      if case .failure = examination { try? RecordDirectories.remove(directory) }
       loop.execute { node.value.examined(examination, transfer, for: peer) }
     }
   }
@@ -145,17 +146,17 @@ extension DatastoreNode {
   func endSending(to peer: PeerID, failed: Bool) {
     guard let state = outgoing.removeValue(forKey: peer) else { return }
     // A copy that cannot be removed only takes space.
-    copyThread.execute { try? RecordDirectories.remove(state.folder) }
+    copyThread.execute { try? RecordDirectories.remove(state.directory) }
     step(.snapshotReported(peer, failed: failed))
   }
 
   /// Gives up transfers that make no progress.
-  func endStalledTransfers(_ now: UInt64) {
+  func endStalledTransfers(_ now: Instant) {
     for (peer, state) in outgoing
-    where !state.isPreparing && now > state.lastProgress + Self.patience {
+    where !state.isPreparing && now > state.lastProgress + Self.stallTimeout {
       endSending(to: peer, failed: true)
     }
-    // A slow disk can take longer than the sender's patience.
+    // A slow disk can take longer than the sender's timeout.
     if let incoming, let sender = incoming.waitingSender {
       acknowledge(incoming.transfer, min(incoming.written, incoming.file.size - 1), to: sender)
     }
@@ -163,12 +164,12 @@ extension DatastoreNode {
 
   /// Returns the entry after which the log has to stay. Otherwise a member that gets the records
   /// while clients write a lot would need them again and again.
-  func neededIndex(_ now: UInt64) -> Index? {
+  func neededIndex(_ now: Instant) -> Index? {
     let progress = replica.raft.progress
     for (peer, index) in catchingUp {
       let member = progress.first { $0.id == peer }
       if let member, member.match < flushedIndex,
-        now < (member.lastContact ?? 0) + Self.logPatience
+        now < Instant(nanoseconds: member.lastContact ?? 0) + Self.logRetention
       {
         catchingUp[peer] = max(index, member.match)
       } else {
@@ -183,10 +184,10 @@ extension DatastoreNode {
   func receive(_ part: DatastoreFrame.SnapshotPart, from peer: PeerID) {
     if part.offset == 0 {
       do {
-        try RecordDirectories.create(folders.incoming)
+        try RecordDirectories.create(directories.incoming)
         incoming = IncomingSnapshot(
           transfer: part.transfer,
-          file: try SnapshotFile(writing: folders.incoming, size: Int(clamping: part.size)))
+          file: try SnapshotFile(writing: directories.incoming, size: Int(clamping: part.size)))
         host.logger.info("receiving the datastore's records from \(name(of: peer))")
       } catch {
         return refuse(part.transfer, of: peer, error)
@@ -225,13 +226,13 @@ extension DatastoreNode {
 
   /// Reads where the received records stand, and offers them to the replica.
   private func complete(_ state: IncomingSnapshot, from peer: PeerID, term: Term) {
-    let folder = folders.incoming
+    let directory = directories.incoming
     let loop = loop
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
       let position = Result { () throws -> DatastorePosition? in
         try state.file.sync()
-        let records = try RecordStore(directory: folder)
+        let records = try RecordStore(directory: directory)
         defer { records.close() }
         try records.removeMark()
         return try records.restored().map { try DatastorePosition(decoding: $0.position) }
@@ -258,12 +259,12 @@ extension DatastoreNode {
   /// Replaces the records with the received ones, then lets the log continue after them.
   func install(_ job: AppendJob) {
     incoming = nil
-    let folders = folders
+    let directories = directories
     let loop = loop
     let node = NIOLoopBound(self, eventLoop: loop)
     recordThread.execute {
       let result = Result { () throws -> (RecordStore, RecordsSize, DatastorePosition, Store) in
-        let records = try folders.install(folders.incoming)
+        let records = try directories.install(directories.incoming)
         guard let restored = try records.restored() else {
           throw DatastoreFault("the received records are empty")
         }

@@ -1,6 +1,7 @@
 // Reads a datastore from a node's files, where no majority is left to serve it, or only a disk.
 // Also creates the files with which the datastore of a new cluster begins.
 
+package import Basics
 package import Datastore
 import DatastoreStorage
 package import Raft
@@ -14,7 +15,7 @@ package struct StoredDatastore {
   private let records: RecordStore
 
   /// Reads the records, and applies the whole log to them.
-  /// - Parameter directory: The datastore's folder. Nothing in it is changed.
+  /// - Parameter directory: The datastore's directory. Nothing in it is changed.
   package init(directory: String) throws {
     // The log comes first: a running node removes entries only after the records have them.
     let log = try RequestLog(directory: directory, isReadOnly: true)
@@ -35,26 +36,26 @@ package struct StoredDatastore {
 
   /// Creates the files of a new cluster's datastore, for its first node.
   /// - Parameters:
-  ///   - directory: The folder to create.
+  ///   - directory: The directory to create.
   ///   - founding: The index of the event since which the cluster has a datastore.
   ///   - old: The content to begin with. If nil, the datastore refuses clients until an operator
   ///     has loaded a copy.
   ///   - known: The last revision that clients may know, if `old` is nil.
-  ///   - milliseconds: The time since 1970.
+  ///   - now: The time of day.
   ///   - copy: Passes the parts of a copy to begin with, if `old` is nil.
   package static func create(
     in directory: String, for node: PeerID, founding: UInt64, from old: StoredDatastore?,
-    after known: Revision = 0, at milliseconds: Int64 = 0,
+    after known: Revision = 0, at now: Timestamp = .epoch,
     loading copy: (((LoadRequest) throws -> Void) throws -> Void)? = nil
   ) throws {
     try RecordDirectories.create(directory)
-    let folder = try RecordDirectories(in: directory).current
-    try old?.records.copy(to: folder)
-    let records = try RecordStore(directory: folder)
+    let recordsDirectory = try RecordDirectories(in: directory).current
+    try old?.records.copy(to: recordsDirectory)
+    let records = try RecordStore(directory: recordsDirectory)
     defer { records.close() }
     var empty = Store.Summary()
     empty.copy = Store.awaitedCopy
-    empty.revision = DatastoreSuccession.firstRevision(after: known, at: milliseconds)
+    empty.revision = DatastoreSuccession.firstRevision(after: known, at: now)
     empty.compacted = empty.revision
     let position = DatastoreSuccession.position(of: node, founding: founding)
     var store = try old?.store ?? (copy == nil ? Store(summary: empty) : Store(disk: records))
@@ -65,9 +66,9 @@ package struct StoredDatastore {
       try records.write(flush, position: position.encoded())
       store.flushed(flush)
     }
-    let flush = DatastoreSuccession.lastFlush(of: &store, at: milliseconds)
+    let flush = DatastoreSuccession.lastFlush(of: &store, at: now)
     try records.write(flush, position: position.encoded())
-    for path in [folder, directory, directory + "/.."] { try RequestLog.sync(path) }
+    for path in [recordsDirectory, directory, directory + "/.."] { try RequestLog.sync(path) }
   }
 }
 

@@ -26,9 +26,9 @@ package struct FenceHook: Sendable {
     ]
     let process = HookProcess(
       program: path, environment: ChildProcess.environment(setting: variables), input: [],
-      limit: limit.nanoseconds)
+      limit: limit)
     let result = await process.run(onStart: { _ in }, mustStop: { false })
     guard result.end != .exit(0) else { return nil }
-    return result.end.problem(limit: limit.nanoseconds) ?? "it has vanished"
+    return result.end.problem(limit: limit) ?? "it has vanished"
   }
 }

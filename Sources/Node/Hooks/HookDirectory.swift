@@ -1,8 +1,8 @@
 // The programs in hooks.d, in the order in which they run.
 //
-// Hooks have the agent's rights. Therefore the folder and the programs must belong to root or the
-// agent's user, and nobody else may write to them. A program that violates this is not skipped: it
-// blocks all later hooks until it is corrected.
+// Hooks have the agent's rights. Therefore the directory and the programs must belong to root or
+// the agent's user, and nobody else may write to them. A program that violates this is not skipped:
+// it blocks all later hooks until it is corrected.
 
 import FoundationEssentials
 import Glibc
@@ -10,7 +10,7 @@ package import NodeFiles
 import Platform
 
 package struct HookDirectory: Sendable {
-  /// An executable file in the folder.
+  /// An executable file in the directory.
   package struct Program: Equatable, Sendable {
     var name: String
     var path: String
@@ -34,32 +34,32 @@ package struct HookDirectory: Sendable {
     self.refusal = refusal
   }
 
-  /// Reads the folder. Without one, there are no programs.
+  /// Reads the directory. Without one, there are no programs.
   package init(_ directory: DataDirectory) {
-    let folder = directory.hooks
-    guard let info = FileStatus(folder) else { return }
-    guard info.kind == .folder else {
-      refusal = "\(folder) is not a folder (symbolic links are not followed)"
+    let hooksPath = directory.hooks
+    guard let info = FileStatus(hooksPath) else { return }
+    guard info.kind == .directory else {
+      refusal = "\(hooksPath) is not a folder (symbolic links are not followed)"
       return
     }
-    if let flaw = Self.permissionProblem(info, folder) {
+    if let flaw = Self.permissionProblem(info, hooksPath) {
       refusal = flaw
       return
     }
     let names: [String]
     do {
-      names = try FileManager.default.contentsOfDirectory(atPath: folder)
+      names = try FileManager.default.contentsOfDirectory(atPath: hooksPath)
     } catch {
-      refusal = "\(folder) cannot be read: \(error)"
+      refusal = "\(hooksPath) cannot be read: \(error)"
       return
     }
     let visible = names.filter { !$0.hasPrefix(".") && !$0.hasSuffix("~") }
     guard visible.count <= Self.maximumFiles else {
-      refusal = "\(folder) holds \(visible.count) files, more than \(Self.maximumFiles)"
+      refusal = "\(hooksPath) holds \(visible.count) files, more than \(Self.maximumFiles)"
       return
     }
     for name in visible.sorted(by: { $0.utf8.lexicographicallyPrecedes($1.utf8) }) {
-      let path = "\(folder)/\(name)"
+      let path = "\(hooksPath)/\(name)"
       // Follow symbolic links: only the permissions of the program itself matter.
       guard let file = FileStatus(path, followingLinks: true), file.kind == .file else { continue }
       guard file.mode & 0o111 != 0 else {
@@ -81,7 +81,7 @@ package struct HookDirectory: Sendable {
     directory.exists(directory.hooks)
   }
 
-  /// Returns why a file or folder is unsafe to use; nil if it is safe.
+  /// Returns why a file or directory is unsafe to use; nil if it is safe.
   static func permissionProblem(_ info: FileStatus, _ path: String) -> String? {
     guard info.owner == 0 || info.owner == geteuid() else {
       return "\(path) belongs to uid \(info.owner); run: chown \(geteuid()) \(shellQuoted(path))"

@@ -109,12 +109,14 @@ package struct HookFailure: Codable, Equatable, Sendable {
   var index: UInt64?
   /// The names of the nodes that the trigger is about; nil from earlier versions.
   var about: [String]?
-  /// The program in hooks.d; empty if the folder itself is the problem.
+  /// The program in hooks.d; empty if the directory itself is the problem.
   package var program: String
   var reason: String
   var attempts: Int
-  /// Milliseconds since 1970.
+  /// `nextAttempt` as it is stored, in milliseconds since 1970.
   var next: Int64
+
+  var nextAttempt: Timestamp { Timestamp(milliseconds: next) }
 
   /// Returns whether the trigger reported the join of a node that has left since.
   func isObsolete(members: some Sequence<MemberDirectory.Entry>) -> Bool {
@@ -124,15 +126,15 @@ package struct HookFailure: Codable, Equatable, Sendable {
 
   /// `hook joined (index 12): 10-kubeadm failed 3 times: exit code 1; it runs again in 4 s`.
   package func sentence(now: Timestamp) -> String {
-    let wait = max(0, (next - now.milliseconds + 999) / 1000)
+    let wait = max(0, (nextAttempt - now + .milliseconds(999)).wholeSeconds)
     return "hook \(hook.rawValue)\(index.map { " (index \($0))" } ?? ""): "
       + "\(program.isEmpty ? "hooks.d" : program) failed "
       + "\(attempts == 1 ? "once" : "\(attempts) times"): \(reason); "
       + (wait == 0 ? "it runs again now" : "it runs again in \(wait) s")
   }
 
-  /// Returns the seconds until the next attempt: 1, 2, 4 and so on, up to 300.
-  static func retryDelay(after attempts: Int) -> Int64 {
-    min(300, 1 << Int64(min(max(attempts, 1) - 1, 9)))
+  /// Returns the time until the next attempt: 1 s, 2 s, 4 s and so on, up to 300 s.
+  static func retryDelay(after attempts: Int) -> Duration {
+    .seconds(min(300, 1 << min(max(attempts, 1) - 1, 9)))
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Glibc
 import Platform
 
@@ -5,14 +6,14 @@ import Platform
 package struct HookProcess: Sendable {
   /// The maximum number of output bytes that are kept.
   static let outputLimit = 64 << 10
-  /// The time between SIGTERM and SIGKILL, in nanoseconds.
-  static let killDelay: UInt64 = 5_000_000_000
+  /// The time between SIGTERM and SIGKILL.
+  static let killDelay = Duration.seconds(5)
 
   var program: String
   var environment: [String]
   var input: [UInt8]
-  /// The timeout in nanoseconds.
-  var limit: UInt64
+  /// How long the program may run.
+  var limit: Duration
 
   package enum Termination: Equatable, Sendable {
     case exit(Int32)
@@ -31,8 +32,8 @@ package struct HookProcess: Sendable {
     package var end: Termination
     /// The end of standard output and standard error, at most `outputLimit` bytes.
     package var output: [UInt8] = []
-    /// The duration in nanoseconds.
-    var time: UInt64 = 0
+    /// How long the program ran.
+    var time = Duration.zero
   }
 
   /// Runs the program until it ends, or the task is cancelled.
@@ -42,10 +43,10 @@ package struct HookProcess: Sendable {
   package func run(
     onStart: @escaping @Sendable (Int32) -> Void, mustStop: @escaping @Sendable () -> Bool
   ) async -> HookResult {
-    var options = ProgramOptions(limit: .nanoseconds(limit))
+    var options = ProgramOptions(limit: limit)
     options.input = input
     options.environment = environment
-    options.grace = .nanoseconds(Self.killDelay)
+    options.grace = Self.killDelay
     options.openFiles = OpenFiles.inherited.map { UInt64($0.rlim_cur) } ?? 0
     options.logSize = Self.outputLimit
     options.onStart = onStart
@@ -73,12 +74,12 @@ package struct HookProcess: Sendable {
 
 extension HookProcess.Termination {
   /// Returns why the run failed; nil if it succeeded.
-  package func problem(limit: UInt64) -> String? {
+  package func problem(limit: Duration) -> String? {
     switch self {
     case .exit(0), .vanished: nil
     case .exit(let code): "exit code \(code)"
     case .signal(let signal): "ended by signal \(signal) (\(String(cString: strsignal(signal))))"
-    case .timedOut: "not done after \(limit / 1_000_000_000) s, and ended (--hook-timeout)"
+    case .timedOut: "not done after \(limit.wholeSeconds) s, and ended (--hook-timeout)"
     case .stopped: "ended, since the agent stops"
     case .unstarted(let why): why
     }
@@ -105,7 +106,7 @@ struct HookChild: Codable, Equatable, Sendable {
     let begin = MonotonicClock.now()
     guard isRunning, kill(-pid, SIGTERM) == 0 else { return }
     while isRunning, !Task.isCancelled,
-      MonotonicClock.now() - begin < 2 * HookProcess.killDelay
+      MonotonicClock.now() - begin < HookProcess.killDelay * 2
     {
       if MonotonicClock.now() - begin > HookProcess.killDelay { kill(-pid, SIGKILL) }
       try? await Task.sleep(for: .milliseconds(20))

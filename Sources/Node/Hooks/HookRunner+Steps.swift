@@ -86,7 +86,7 @@ extension HookRunner {
   }
 
   private func isDue(_ trigger: HookTrigger, _ ledger: HookLedger) -> Bool {
-    (ledger.failures.first { $0.key == trigger.key }?.next ?? .min) <= Timestamp.now.milliseconds
+    ledger.failures.first { $0.key == trigger.key }.map { $0.nextAttempt <= .now } ?? true
   }
 
   private func step(
@@ -110,7 +110,7 @@ extension HookRunner {
       let members = failures.isEmpty ? [] : node.members
       let abandoned = failures.filter { $0.isObsolete(members: members) }
       if let failure = failures.first(where: { !abandoned.contains($0) }),
-        failure.next > Timestamp.now.milliseconds
+        failure.nextAttempt > .now
       {
         return false
       }
@@ -208,12 +208,12 @@ extension HookRunner {
   /// Runs the remaining programs of a trigger in order, until one fails.
   /// - Returns: whether all have succeeded.
   private func run(_ trigger: HookTrigger) async -> Bool {
-    let folder = HookDirectory(directory)
-    if let refusal = folder.refusal {
+    let hookDirectory = HookDirectory(directory)
+    if let refusal = hookDirectory.refusal {
       recordFailure(trigger, "", refusal)
       return false
     }
-    for program in folder.programs {
+    for program in hookDirectory.programs {
       let entry = "\(trigger.key) \(program.name)"
       if state.withLock({ $0.ledger?.done.contains(entry) == true }) { continue }
       guard !mustEnd, await run(program, trigger) else { return false }
@@ -254,7 +254,7 @@ extension HookRunner {
     let problem = outcome.end.problem(limit: timeout)
     let result = problem == nil ? "succeeded" : "failed"
     state.withLock { $0.runs["\(trigger.hook.rawValue) \(result)", default: 0] += 1 }
-    let tenths = (outcome.time + 50_000_000) / 100_000_000
+    let tenths = (outcome.time.wholeMilliseconds + 50) / 100
     let seconds = "\(tenths / 10).\(tenths % 10) s"
     guard let problem else {
       logger.info("\(title): done in \(seconds)")
@@ -273,7 +273,7 @@ extension HookRunner {
     let failure = HookFailure(
       key: trigger.key, hook: trigger.hook, index: trigger.isAboutQuorum ? nil : trigger.index,
       about: trigger.about, program: program, reason: reason, attempts: attempts,
-      next: now.milliseconds + HookFailure.retryDelay(after: attempts) * 1000)
+      next: (now + HookFailure.retryDelay(after: attempts)).milliseconds)
     logger.warning("\(failure.sentence(now: now))")
     // If the failure cannot be saved, keep it in memory, which still delays the next attempt.
     if !update({ $0.record(failure) }) { state.withLock { $0.ledger?.record(failure) } }

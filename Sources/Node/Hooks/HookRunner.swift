@@ -8,7 +8,7 @@
 // this node are stored in hooks.json until their hooks have run: its departure, a worker's
 // changes, the loss of the leader.
 //
-// Without hooks.d, nothing is read or stored. Once the folder is created, hooks start with the
+// Without hooks.d, nothing is read or stored. Once the directory is created, hooks start with the
 // next event.
 
 package import AgentAPI
@@ -45,8 +45,8 @@ package final class HookRunner: Sendable {
   }
 
   let directory: DataDirectory
-  /// The timeout of a hook in nanoseconds.
-  let timeout: UInt64
+  /// The timeout of a hook.
+  let timeout: Duration
   let logger: Logger
   let state = Mutex(State())
   private let task = Mutex<Task<Void, Never>?>(nil)
@@ -57,7 +57,7 @@ package final class HookRunner: Sendable {
 
   package init(_ settings: AgentSettings, logger: Logger) {
     directory = settings.dataDirectory
-    timeout = UInt64(settings.hookTimeout) * 1_000_000_000
+    timeout = settings.hookTimeout
     self.logger = logger
   }
 
@@ -232,10 +232,10 @@ extension HookRunner {
   /// Waits until the hooks for a change of this node have run, and reports their progress.
   /// - Parameters:
   ///   - index: the index of the event; nil if it is not in the log.
-  ///   - standing: the beginning of error messages, which says what has succeeded.
+  ///   - achieved: the beginning of error messages, which says what has succeeded.
   /// - Throws: `APIError` with exit code 1 if one of them, or one before them, fails.
   package func waitForHooks(
-    _ hook: HookName, index: UInt64?, standing: String, report: @escaping ProgressHandler
+    _ hook: HookName, index: UInt64?, achieved: String, report: @escaping ProgressHandler
   ) async throws {
     guard HookDirectory.exists(directory) else { return }
     let id = Random.number()
@@ -245,12 +245,12 @@ extension HookRunner {
       let (isRunning, ledger) = state.withLock { ($0.isRunning, $0.ledger) }
       guard isRunning else {
         throw APIError(
-          "\(standing), but its agent is stopping; its hooks run when it is back",
+          "\(achieved), but its agent is stopping; its hooks run when it is back",
           code: .stopping, .timedOut)
       }
       if let unreadable = state.withLock({ $0.unreadable }) {
         throw APIError(
-          "\(standing), but its hooks wait: \(unreadable)", code: .hookFailed, .failed)
+          "\(achieved), but its hooks wait: \(unreadable)", code: .hookFailed, .failed)
       }
       guard let ledger else { return }
       let isStored = ledger.beside.contains { $0.hook == hook && $0.isAboutSelf }
@@ -265,7 +265,7 @@ extension HookRunner {
         // This hook has run. The failure belongs to a later one.
         if failure.index == index, failure.hook != hook, !isStored { return }
         throw APIError(
-          "\(standing), but \(failure.sentence(now: .now)). What it printed is in the agent's log; "
+          "\(achieved), but \(failure.sentence(now: .now)). What it printed is in the agent's log; "
             + "`muster status` and `muster doctor` show when it has succeeded", code: .hookFailed,
           .failed)
       }

@@ -24,61 +24,63 @@ package struct JoinBundle: Sendable {
   static let maximumFiles = 256
   static let maximumDepth = 8
 
-  /// Returns the folder for joining nodes of a role.
-  static func folder(_ role: NodeRole, _ directory: DataDirectory) -> String {
+  /// Returns the directory for joining nodes of a role.
+  static func root(_ role: NodeRole, _ directory: DataDirectory) -> String {
     "\(directory.bundle)/\(role.name)"
   }
 
   // MARK: Reading
 
-  /// Reads the files for joining nodes of a role. Without a folder, there are none.
+  /// Reads the files for joining nodes of a role. Without a directory, there are none.
   /// - Parameter reading: called with each path before the file is read.
   /// - Throws: `APIError` with the unusable file and the reason.
   package init(
     for role: NodeRole, _ directory: DataDirectory, reading: (String) -> Void = { _ in }
   ) throws {
-    let folder = Self.folder(role, directory)
-    guard directory.exists(folder) else { return }
-    let paths = try Self.paths(folder)
+    let root = Self.root(role, directory)
+    guard directory.exists(root) else { return }
+    let paths = try Self.paths(root)
     var total = 0
     for path in paths {
       reading(path)
-      let bytes = try Self.read("\(folder)/\(path)", upTo: Self.maximumSize - total)
+      let bytes = try Self.read("\(root)/\(path)", upTo: Self.maximumSize - total)
       total += bytes.count
       files.append((path, bytes))
     }
-    guard try Self.paths(folder) == paths else {
-      throw Self.refusal(folder, "changed while it was read; try again")
+    guard try Self.paths(root) == paths else {
+      throw Self.refusal(root, "changed while it was read; try again")
     }
   }
 
-  /// Returns the paths of all files below a folder, sorted.
-  private static func paths(_ folder: String) throws -> [String] {
+  /// Returns the paths of all files below a directory, sorted.
+  private static func paths(_ root: String) throws -> [String] {
     var found: [String] = []
     var waiting = [""]
     while let next = waiting.popLast() {
-      let subfolder = next.isEmpty ? folder : "\(folder)/\(next)"
-      guard let info = FileStatus(subfolder) else { throw refusal(subfolder, "is gone; try again") }
-      guard info.kind == .folder else {
-        throw refusal(subfolder, "is not a folder (symbolic links are not followed)")
+      let subdirectory = next.isEmpty ? root : "\(root)/\(next)"
+      guard let info = FileStatus(subdirectory) else {
+        throw refusal(subdirectory, "is gone; try again")
       }
-      try requirePrivate(info, subfolder, others: 0o022)
+      guard info.kind == .directory else {
+        throw refusal(subdirectory, "is not a folder (symbolic links are not followed)")
+      }
+      try requirePrivate(info, subdirectory, others: 0o022)
       let names: [String]
       do {
-        names = try FileManager.default.contentsOfDirectory(atPath: subfolder)
+        names = try FileManager.default.contentsOfDirectory(atPath: subdirectory)
       } catch {
-        throw refusal(subfolder, "cannot be read: \(error)")
+        throw refusal(subdirectory, "cannot be read: \(error)")
       }
       for name in names {
         let path = next.isEmpty ? name : "\(next)/\(name)"
-        guard let file = FileStatus("\(folder)/\(path)") else {
-          throw refusal("\(folder)/\(path)", "is gone; try again")
+        guard let file = FileStatus("\(root)/\(path)") else {
+          throw refusal("\(root)/\(path)", "is gone; try again")
         }
-        if let flaw = pathProblem(path) { throw refusal(subfolder, "holds a file that \(flaw)") }
-        if file.kind == .folder { waiting.append(path) } else { found.append(path) }
+        if let flaw = pathProblem(path) { throw refusal(subdirectory, "holds a file that \(flaw)") }
+        if file.kind == .directory { waiting.append(path) } else { found.append(path) }
       }
       guard found.count + waiting.count <= maximumFiles else {
-        throw refusal(folder, "holds more than \(maximumFiles) files")
+        throw refusal(root, "holds more than \(maximumFiles) files")
       }
     }
     return found.sorted { $0.utf8.lexicographicallyPrecedes($1.utf8) }
@@ -186,21 +188,21 @@ package struct JoinBundle: Sendable {
       files.append((file.path, Array(data)))
     }
     for path in paths {
-      var folder = path[...]
-      while let slash = folder.lastIndex(of: "/") {
-        folder = folder[..<slash]
-        if paths.contains(String(folder)) { throw refuse("hold \(folder) as file and as folder") }
+      var parent = path[...]
+      while let slash = parent.lastIndex(of: "/") {
+        parent = parent[..<slash]
+        if paths.contains(String(parent)) { throw refuse("hold \(parent) as file and as folder") }
       }
     }
     files.sort { $0.path.utf8.lexicographicallyPrecedes($1.path.utf8) }
   }
 
-  /// Replaces the content of `received/` atomically. Without files, removes the folder.
+  /// Replaces the content of `received/` atomically. Without files, removes the directory.
   package func store(_ directory: DataDirectory) throws(Failure) {
     let new = directory.received + ".new"
     try directory.removeTree(new)
     guard !files.isEmpty else { return try directory.removeTree(directory.received) }
-    try directory.makeFolder(new)
+    try directory.makeDirectory(new)
     for file in files { try directory.write(file.bytes, to: "\(new)/\(file.path)") }
     try directory.replace(directory.received, by: new)
     try directory.removeTree(new)

@@ -1,4 +1,4 @@
-// Notices a folder whose disk is not mounted. A backup would go to the disk below it, which is
+// Notices a directory whose disk is not mounted. A backup would go to the disk below it, which is
 // usually the one that the backup is to outlive.
 
 import FoundationEssentials
@@ -6,17 +6,17 @@ import Membership
 import PlainText
 package import Platform
 
-/// The disk of the folder that takes a backup.
+/// The disk of the directory that takes a backup.
 package struct BackupDisk {
   /// Without symbolic links.
-  private let folder: String
+  private let destination: String
   private let directory: DataDirectory
   private let usedPoints: [String]
 
-  /// Checks that each disk on the way to a folder is mounted, if `/etc/fstab` has it, or if an
+  /// Checks that each disk on the way to a directory is mounted, if `/etc/fstab` has it, or if an
   /// earlier backup went to it.
   package init(of path: String, for directory: DataDirectory) throws(Failure) {
-    folder = URL(filePath: DataDirectory.absolute(path)).resolvingSymlinksInPath().path
+    destination = URL(filePath: DataDirectory.absolute(path)).resolvingSymlinksInPath().path
     self.directory = directory
     usedPoints = try Self.text(directory.backupDisks).split(whereSeparator: \.isNewline).map(
       String.init)
@@ -27,7 +27,7 @@ package struct BackupDisk {
     ]
     for (file, points) in expected {
       let missing = points.first { point in
-        (folder + "/").hasPrefix(point + "/") && !mounted.contains(point)
+        (destination + "/").hasPrefix(point + "/") && !mounted.contains(point)
           && Self.mountPoint(of: point) != point
       }
       guard let missing else { continue }
@@ -40,7 +40,7 @@ package struct BackupDisk {
 
   /// Remembers the disk, unless it is that of the system or of the data directory.
   package func remember() {
-    let point = Self.mountPoint(of: folder)
+    let point = Self.mountPoint(of: destination)
     let known = usedPoints
     guard point != "/", isPrintable(point), !known.contains(point),
       FileStatus(point)?.device != FileStatus(directory.path)?.device
@@ -50,7 +50,7 @@ package struct BackupDisk {
     try? directory.write(Array(text.utf8), to: directory.backupDisks)
   }
 
-  /// Returns the highest folder that is on the same file system as `path`.
+  /// Returns the highest directory that is on the same file system as `path`.
   private static func mountPoint(of path: String) -> String {
     let parent = FileSystem.parent(of: path)
     return parent != path && FileStatus(parent)?.device == FileStatus(path)?.device

@@ -40,8 +40,8 @@ extension DataDirectory {
 
 extension DataDirectory {
   /// The cluster's backup on its way to the target, or back from it.
-  package var backupInTransit: String { path + "/" + Self.transitFolder }
-  package static let transitFolder: String = "backup-in-transit"
+  package var backupInTransit: String { path + "/" + Self.transitDirectory }
+  package static let transitDirectory: String = "backup-in-transit"
   package var resticCache: String { Self.absolute(path) + "/restic-cache" }
 
   /// Exists after a restore from a target, until all volumes are back. It lists those that are.

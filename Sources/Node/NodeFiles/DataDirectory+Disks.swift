@@ -1,7 +1,7 @@
 // `log/` and `log/datastore/` on disks of their own, as mount points or symbolic links.
 //
-// Such a folder stays in place, and its content moves by copying. Meanwhile the file `discard`
-// names the folder whose content does not count: first the target, then the source. So after a
+// Such a directory stays in place, and its content moves by copying. Meanwhile the file `discard`
+// names the directory whose content does not count: first the target, then the source. So after a
 // crash, `finishMove` leaves the state before or after the move, as a rename does.
 
 import Basics
@@ -12,23 +12,24 @@ import Membership
 package import Platform
 
 extension DataDirectory {
-  /// Names the folder that a move between disks has to empty.
+  /// Names the directory that a move between disks has to empty.
   var discardMark: String { path + "/discard" }
 
-  /// Returns whether there is a file, or a folder with files. A disk's folder exists without any.
-  package func hasContent(_ folder: String) -> Bool {
-    guard FileStatus(folder, followingLinks: true) != nil else { return false }
-    // A plain file or an unreadable folder counts as content, so nothing overwrites it.
-    guard let names = try? contents(of: folder) else { return true }
-    return names.contains { "\(folder)/\($0)" != datastore || hasContent(datastore) }
+  /// Returns whether there is a file, or a directory with files. A disk's directory exists without
+  /// any.
+  package func hasContent(_ directory: String) -> Bool {
+    guard FileStatus(directory, followingLinks: true) != nil else { return false }
+    // A plain file or an unreadable directory counts as content, so nothing overwrites it.
+    guard let names = try? contents(of: directory) else { return true }
+    return names.contains { "\(directory)/\($0)" != datastore || hasContent(datastore) }
   }
 
-  /// Returns the bytes of all files in a folder.
-  package func size(of folder: String) -> Int {
-    guard let status = FileStatus(folder, followingLinks: true) else { return 0 }
-    guard status.kind == .folder else { return Int(status.size) }
-    // A folder that cannot be listed adds nothing, so the result is a lower bound.
-    return ((try? contents(of: folder)) ?? []).reduce(0) { $0 + size(of: "\(folder)/\($1)") }
+  /// Returns the bytes of all files in a directory.
+  package func size(of directory: String) -> Int {
+    guard let status = FileStatus(directory, followingLinks: true) else { return 0 }
+    guard status.kind == .directory else { return Int(status.size) }
+    // A directory that cannot be listed adds nothing, so the result is a lower bound.
+    return ((try? contents(of: directory)) ?? []).reduce(0) { $0 + size(of: "\(directory)/\($1)") }
   }
 
   /// Checks that the log can be archived, before a change that cannot stop halfway.
@@ -47,26 +48,26 @@ extension DataDirectory {
         + "are free, so nothing was changed. Make room, and repeat the command")
   }
 
-  /// The data directory, and the folders in it that are on disks of their own.
+  /// The data directory, and the directories in it that are on disks of their own.
   package var disks: [String] { [path] + [log, datastore].filter(Self.isLinkOrMount) }
 
-  /// Returns a shell command that moves the data directory or the datastore's folder aside, and the
-  /// place, which is new. Mount points and links stay, so that new files use the same disks.
-  package func commandToMoveAside(_ folder: String) -> (command: String, target: String) {
-    let target = unusedPath(folder == path ? path + ".old" : path + "/datastore.old")
-    let all = Array([path, log, datastore].drop { $0 != folder })
+  /// Returns a shell command that moves the data directory or the datastore's directory aside, and
+  /// the place, which is new. Mount points and links stay, so that new files use the same disks.
+  package func commandToMoveAside(_ directory: String) -> (command: String, target: String) {
+    let target = unusedPath(directory == path ? path + ".old" : path + "/datastore.old")
+    let all = Array([path, log, datastore].drop { $0 != directory })
     guard let last = all.lastIndex(where: Self.isLinkOrMount) else {
-      return ("mv -T \(shellQuoted(folder)) \(shellQuoted(target))", shellQuoted(target))
+      return ("mv -T \(shellQuoted(directory)) \(shellQuoted(target))", shellQuoted(target))
     }
     let steps = all[...last].compactMap { level -> String? in
-      // The command leaves out a folder that is missing or cannot be listed.
+      // The command leaves out a directory that is missing or cannot be listed.
       guard let names = try? FileManager.default.contentsOfDirectory(atPath: level),
         let own = try? contents(of: level)
       else { return nil }
       let staying = names.sorted().filter {
         !own.contains($0) || all[...last].contains("\(level)/\($0)")
       }
-      let place = shellQuoted(target + level.dropFirst(folder.count))
+      let place = shellQuoted(target + level.dropFirst(directory.count))
       return "mkdir -m 700 \(place) && find \(shellQuoted(level + "/")) -mindepth 1 -maxdepth 1"
         + staying.map { " ! -name \(shellQuoted($0))" }.joined() + " -exec mv -t \(place) {} +"
     }
@@ -87,12 +88,12 @@ extension DataDirectory {
     try remove(discardMark)
   }
 
-  /// Returns whether a rename would replace or move a disk's folder.
+  /// Returns whether a rename would replace or move a disk's directory.
   func needsCopy(from source: String, to target: String) -> Bool {
     staysInPlace(source) || [log, datastore].contains(target) && exists(target)
   }
 
-  /// Moves a folder's content. Both folders are below the data directory.
+  /// Moves a directory's content. Both directories are below the data directory.
   /// - Parameter afterStep: called whenever the files have changed.
   func moveByCopying(
     _ source: String, to target: String, afterStep: () -> Void = {}
@@ -133,53 +134,53 @@ extension DataDirectory {
     }
   }
 
-  private func staysInPlace(_ folder: String) -> Bool {
-    folder == log && Self.isLinkOrMount(log)
-      || [log, datastore].contains(folder) && Self.isLinkOrMount(datastore)
+  private func staysInPlace(_ directory: String) -> Bool {
+    directory == log && Self.isLinkOrMount(log)
+      || [log, datastore].contains(directory) && Self.isLinkOrMount(datastore)
   }
 
-  private static func isLinkOrMount(_ folder: String) -> Bool {
-    let parent = FileSystem.parent(of: folder)
-    guard let status = FileStatus(folder) else { return false }
+  private static func isLinkOrMount(_ directory: String) -> Bool {
+    let parent = FileSystem.parent(of: directory)
+    guard let status = FileStatus(directory) else { return false }
     if status.kind == .link || status.device != FileStatus(parent + "/.")?.device { return true }
     // A bind mount has its parent's device. Linux never renames ".", and compares the mounts first.
-    return Glibc.rename(folder + "/.", parent + "/.") != 0 && errno == EXDEV
+    return Glibc.rename(directory + "/.", parent + "/.") != 0 && errno == EXDEV
   }
 
-  /// Returns the names of muster's files in a folder. A log's identity comes last: without it, no
-  /// command takes a part of a log for a whole one.
-  private func contents(of folder: String) throws(Failure) -> [String] {
-    guard var names = try? FileManager.default.contentsOfDirectory(atPath: folder) else {
-      throw Failure("cannot read folder \(folder)")
+  /// Returns the names of muster's files in a directory. A log's identity comes last: without it,
+  /// no command takes a part of a log for a whole one.
+  private func contents(of directory: String) throws(Failure) -> [String] {
+    guard var names = try? FileManager.default.contentsOfDirectory(atPath: directory) else {
+      throw Failure("cannot read folder \(directory)")
     }
-    if folder == log, Self.isLinkOrMount(log) {
+    if directory == log, Self.isLinkOrMount(log) {
       names.removeAll { !EventLog.fileNames.contains($0) && $0 != "datastore" }
     }
     names.removeAll { $0 == "lost+found" || $0.hasPrefix(".") }
     return names.filter { $0 != "identity" }.sorted() + names.filter { $0 == "identity" }
   }
 
-  private func empty(_ folder: String, afterStep: () -> Void = {}) throws(Failure) {
-    guard FileStatus(folder)?.kind == .folder || staysInPlace(folder)
-    else { return try remove(folder) }
-    for name in try contents(of: folder).reversed() {
-      try empty("\(folder)/\(name)", afterStep: afterStep)
+  private func empty(_ directory: String, afterStep: () -> Void = {}) throws(Failure) {
+    guard FileStatus(directory)?.kind == .directory || staysInPlace(directory)
+    else { return try remove(directory) }
+    for name in try contents(of: directory).reversed() {
+      try empty("\(directory)/\(name)", afterStep: afterStep)
       afterStep()
     }
-    if !staysInPlace(folder) { try removeTree(folder) }
+    if !staysInPlace(directory) { try removeTree(directory) }
   }
 
   private func copy(_ source: String, to target: String, afterStep: () -> Void) throws(Failure) {
-    guard FileStatus(source, followingLinks: true)?.kind == .folder else {
+    guard FileStatus(source, followingLinks: true)?.kind == .directory else {
       return try copyFile(source, to: target)
     }
-    try makeFolder(target)
+    try makeDirectory(target)
     // A log creates its ballast again, if its disk has room for that.
     for name in try contents(of: source) where name != "ballast" {
       try copy("\(source)/\(name)", to: "\(target)/\(name)", afterStep: afterStep)
       afterStep()
     }
-    try syncFolder(target)
+    try syncDirectory(target)
   }
 
   private func copyFile(_ source: String, to target: String) throws(Failure) {

@@ -6,29 +6,29 @@ import Glibc
 package import Platform
 
 extension DataDirectory {
-  /// Has a folder for each set of programs.
+  /// Has a directory for each set of programs.
   package var programs: String { Self.absolute(path) + "/programs" }
-  /// Archives in this folder are imported into the container runtime.
+  /// Archives in this directory are imported into the container runtime.
   package var images: String { path + "/images" }
   package var containers: String { Self.absolute(path) + "-containerd" }
   package var volumes: String { Self.absolute(path) + "-volumes" }
 
-  /// The folder that `muster init` or a join has chosen; nil if neither has.
+  /// The directory that `muster init` or a join has chosen; nil if neither has.
   package var managedPrograms: String? {
-    // The link is missing until a folder is chosen.
+    // The link is missing until a directory is chosen.
     (try? FileManager.default.destinationOfSymbolicLink(atPath: programs + "/current"))
       .map { "\(programs)/\($0)" }
   }
 
-  /// Chooses a folder in `programs`.
-  package func usePrograms(_ folder: String) throws(Failure) {
-    guard managedPrograms != folder else { return }
+  /// Chooses a directory in `programs`.
+  package func usePrograms(_ directory: String) throws(Failure) {
+    guard managedPrograms != directory else { return }
     let link = programs + "/current"
-    let name = folder.split(separator: "/").last ?? ""
+    let name = directory.split(separator: "/").last ?? ""
     unlink(link + ".new")
     guard symlink(String(name), link + ".new") == 0, rename(link + ".new", link) == 0 else {
       throw .system("make the link", link)
     }
-    try syncFolder(programs)
+    try syncDirectory(programs)
   }
 }

@@ -1,4 +1,4 @@
-// The folder that holds all files of a node. `ChangePlan.swift` says in which order they change,
+// The directory that holds all files of a node. `ChangePlan.swift` says in which order they change,
 // and what a crash leaves.
 
 import Glibc
@@ -44,7 +44,7 @@ package struct DataDirectory: Sendable {
   package var lock: String { path + "/agent.lock" }
   /// Has the logs and datastores that this node has given up.
   package var retiredData: String { path + "/archive" }
-  /// Has the archive of Kubernetes's objects, in a folder that is named after the cluster.
+  /// Has the archive of Kubernetes's objects, in a directory that is named after the cluster.
   package var objectHistory: String { path + "/history" }
   package var auditLog: String { components + "/audit/audit.log" }
   package var kubeconfig: String { path + "/kubeconfig" }
@@ -69,14 +69,14 @@ package struct DataDirectory: Sendable {
   /// The files that this node received when it joined.
   package var received: String { path + "/received" }
 
-  /// Creates the folder with mode 0700, or checks that only this user can access it.
+  /// Creates the directory with mode 0700, or checks that only this user can access it.
   package func prepare() throws(Failure) {
     guard let info = FileStatus(path) else {
       guard errno == ENOENT else { throw .system("open data dir", path) }
-      try makeFolder(path)
+      try makeDirectory(path)
       return
     }
-    guard info.kind == .folder else {
+    guard info.kind == .directory else {
       throw Failure(
         "cannot use data dir \(path): it is not a folder (symbolic links are not followed); "
           + "name a folder with --data-dir")
@@ -98,13 +98,15 @@ package struct DataDirectory: Sendable {
     }
   }
 
-  /// Creates a folder and its parents with mode 0700, and syncs their parents.
-  package func makeFolder(_ folder: String) throws(Failure) {
-    if exists(folder) { return }
-    let parent = FileSystem.parent(of: folder)
-    if parent != folder, !exists(parent) { try makeFolder(parent) }
-    guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw .system("make folder", folder) }
-    try syncFolder(parent)
+  /// Creates a directory and its parents with mode 0700, and syncs their parents.
+  package func makeDirectory(_ directory: String) throws(Failure) {
+    if exists(directory) { return }
+    let parent = FileSystem.parent(of: directory)
+    if parent != directory, !exists(parent) { try makeDirectory(parent) }
+    guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
+      throw .system("make folder", directory)
+    }
+    try syncDirectory(parent)
   }
 
   /// Checks that this user may read the directory, if it exists.
@@ -137,17 +139,18 @@ package struct DataDirectory: Sendable {
   }
 
   /// Replaces a file atomically: writes and syncs a temporary file, renames it and syncs the
-  /// folder. A file that already has these bytes is not written, so this succeeds on a full disk.
+  /// directory. A file that already has these bytes is not written, so this succeeds on a full
+  /// disk.
   package func write(_ bytes: [UInt8], to file: String, mode: UInt32 = 0o600) throws(Failure) {
-    let folder = FileSystem.parent(of: file)
+    let directory = FileSystem.parent(of: file)
     // A file that cannot be read is written again.
     if let now = FileStatus(file), now.kind == .file, now.mode == mode, now.size == bytes.count,
       (try? read(file)) == bytes
     {
       // An earlier writer may have crashed before this sync.
-      return try syncFolder(folder)
+      return try syncDirectory(directory)
     }
-    try makeFolder(folder)
+    try makeDirectory(directory)
     let temporary = "\(file).\(getpid()).tmp"
     unlink(temporary)
     let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode)
@@ -161,43 +164,43 @@ package struct DataDirectory: Sendable {
       unlink(temporary)
       throw error
     }
-    try syncFolder(folder)
+    try syncDirectory(directory)
   }
 
-  /// Moves a file or folder and syncs both parents. A log or a datastore may change its disk.
+  /// Moves a file or directory and syncs both parents. A log or a datastore may change its disk.
   package func move(_ from: String, to: String) throws(Failure) {
-    try makeFolder(FileSystem.parent(of: to))
+    try makeDirectory(FileSystem.parent(of: to))
     if needsCopy(from: from, to: to) { return try moveByCopying(from, to: to) }
     guard Glibc.rename(from, to) == 0 else {
       guard errno == EXDEV else { throw .system("move \(from) to", to) }
       return try moveByCopying(from, to: to)
     }
-    try syncFolder(FileSystem.parent(of: to))
-    try syncFolder(FileSystem.parent(of: from))
+    try syncDirectory(FileSystem.parent(of: to))
+    try syncDirectory(FileSystem.parent(of: from))
   }
 
   /// Removes a file if it exists.
   package func remove(_ file: String) throws(Failure) {
     guard unlink(file) == 0 || errno == ENOENT else { throw .system("remove", file) }
     // Sync even if the file is gone: whoever removed it may have crashed before this sync.
-    if exists(FileSystem.parent(of: file)) { try syncFolder(FileSystem.parent(of: file)) }
+    if exists(FileSystem.parent(of: file)) { try syncDirectory(FileSystem.parent(of: file)) }
   }
 
-  /// Moves a folder into `archive/`, under an unused name that begins with `name`.
-  /// - Returns: the new path; nil if the folder has no content.
+  /// Moves a directory into `archive/`, under an unused name that begins with `name`.
+  /// - Returns: the new path; nil if the directory has no content.
   @discardableResult
-  package func retire(_ folder: String, as name: String) throws(Failure) -> String? {
+  package func retire(_ directory: String, as name: String) throws(Failure) -> String? {
     try finishMove()
-    guard hasContent(folder) else { return nil }
+    guard hasContent(directory) else { return nil }
     let target = unusedPath("\(retiredData)/\(name)")
-    try move(folder, to: target)
+    try move(directory, to: target)
     return target
   }
 
-  /// Appends a dot and `word` to a folder's name and returns the new path.
-  package func setAside(_ folder: String, as word: String) throws(Failure) -> String {
-    let target = unusedPath("\(folder).\(word)")
-    try move(folder, to: target)
+  /// Appends a dot and `word` to a directory's name and returns the new path.
+  package func setAside(_ directory: String, as word: String) throws(Failure) -> String {
+    let target = unusedPath("\(directory).\(word)")
+    try move(directory, to: target)
     return target
   }
 
@@ -212,14 +215,14 @@ package struct DataDirectory: Sendable {
     return target
   }
 
-  /// Removes an empty folder.
-  package func removeEmptyFolder(_ folder: String) throws(Failure) {
-    guard rmdir(folder) == 0 || errno == ENOENT else { throw .system("remove", folder) }
-    try syncFolder(FileSystem.parent(of: folder))
+  /// Removes an empty directory.
+  package func removeEmptyDirectory(_ directory: String) throws(Failure) {
+    guard rmdir(directory) == 0 || errno == ENOENT else { throw .system("remove", directory) }
+    try syncDirectory(FileSystem.parent(of: directory))
   }
 
-  func syncFolder(_ folder: String) throws(Failure) {
-    if let step = FileSystem.syncFolder(folder) { throw .system("\(step) folder", folder) }
+  func syncDirectory(_ directory: String) throws(Failure) {
+    if let step = FileSystem.syncDirectory(directory) { throw .system("\(step) folder", directory) }
   }
 }
 

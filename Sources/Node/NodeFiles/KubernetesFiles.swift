@@ -20,7 +20,7 @@ package struct KubernetesFiles: Sendable {
   private var key: String { directory.kubernetes + "/ca.key" }
 
   /// Returns certificate and key as PEM; nil if there is no CA here. `key` is nil on a worker.
-  package func authorityPEM() throws -> (certificate: String, key: String?)? {
+  package func caPEM() throws -> (certificate: String, key: String?)? {
     guard let certificate = try directory.read(certificate) else { return nil }
     let key = try directory.read(key)
     return (
@@ -30,10 +30,10 @@ package struct KubernetesFiles: Sendable {
   }
 
   /// Returns the CA, and creates it if there is none.
-  package func authority() throws -> KubernetesCA {
+  package func ca() throws -> KubernetesCA {
     if try directory.read(certificate) == nil {
-      let authority = try KubernetesCA.generate()
-      try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
+      let ca = try KubernetesCA.generate()
+      try store(certificate: ca.certificatePEM, key: ca.privateKeyPEM)
     }
     return try KubernetesCA.load(from: directory.kubernetes)
   }
@@ -49,16 +49,15 @@ package struct KubernetesFiles: Sendable {
   }
 
   /// Replaces the CA. After a crash between the steps, the key in the file has its certificate.
-  package func replace(by authority: KubernetesCA) throws {
-    let both = (try authorityPEM()?.certificate ?? "") + "\n" + authority.certificatePEM
+  package func replace(by ca: KubernetesCA) throws {
+    let both = (try caPEM()?.certificate ?? "") + "\n" + ca.certificatePEM
     try directory.write(Array(both.utf8), to: certificate)
-    try store(certificate: authority.certificatePEM, key: authority.privateKeyPEM)
+    try store(certificate: ca.certificatePEM, key: ca.privateKeyPEM)
   }
 
   /// Stores a CA in `identity.new`, so that the new identity and its CA take effect together.
-  package func storeInNewIdentity(_ authority: KubernetesCA) throws(Failure) {
-    for (name, text) in [("ca.key", authority.privateKeyPEM), ("ca.crt", authority.certificatePEM)]
-    {
+  package func storeInNewIdentity(_ ca: KubernetesCA) throws(Failure) {
+    for (name, text) in [("ca.key", ca.privateKeyPEM), ("ca.crt", ca.certificatePEM)] {
       try directory.write(Array(text.utf8), to: directory.newIdentity + "/kubernetes-\(name)")
     }
   }
@@ -75,7 +74,7 @@ package struct KubernetesFiles: Sendable {
   /// accepts any client certificate; each request is authorized separately, and refused with a
   /// message.
   package func serverTLS(addresses: [String]) throws -> TLSChannelConfiguration {
-    let issued = try authority().issueServer(addresses: addresses)
+    let issued = try ca().issueServer(addresses: addresses)
     let chain = try NIOSSLCertificate.fromPEMBytes(Array(issued.certificatePEM.utf8))
     var configuration = TLSConfiguration.makeServerConfiguration(
       certificateChain: chain.map { .certificate($0) },
@@ -96,16 +95,16 @@ package struct KubernetesFiles: Sendable {
   /// - Returns: PEM texts.
   /// - Throws: `Failure` if this is no control-plane node.
   package func datastoreCredentials() throws -> (
-    authority: String, certificate: String, key: String
+    ca: String, certificate: String, key: String
   ) {
-    guard try authorityPEM()?.key != nil else {
+    guard try caPEM()?.key != nil else {
       throw Failure(
         "\(directory.path) has no certificate authority: run the command on a control-plane node, "
           + "once its agent has started there for the first time")
     }
-    let authority = try authority().datastoreAuthority()
-    let issued = try authority.issueClient(commonName: "muster-datastore-client", organizations: [])
-    return (authority.certificatePEM, issued.certificatePEM, issued.privateKeyPEM)
+    let ca = try ca().datastoreCA()
+    let issued = try ca.issueClient(commonName: "muster-datastore-client", organizations: [])
+    return (ca.certificatePEM, issued.certificatePEM, issued.privateKeyPEM)
   }
 
   /// Removes the CA's key and the files of the settings from a node that is no control-plane node.
@@ -124,16 +123,16 @@ package struct KubernetesFiles: Sendable {
   /// certificate in the file if this CA issued it.
   /// - Parameter isProxy: whether the address leads to API servers whose certificates lack it.
   package func writeKubeconfig(server: Address, isProxy: Bool = false) throws {
-    let authority = try authority()
+    let ca = try ca()
     let client =
-      try clientOfKubeconfig(authority)
+      try clientOfKubeconfig(ca)
       ?? {
-        let issued = try authority.issueClient(
+        let issued = try ca.issueClient(
           commonName: "muster-admin", organizations: ["system:masters"])
         return (issued.certificatePEM, issued.privateKeyPEM)
       }()
     try writeKubeconfig(
-      server: server, authority: authority.certificatePEM, name: isProxy ? "kubernetes" : nil,
+      server: server, ca: ca.certificatePEM, name: isProxy ? "kubernetes" : nil,
       user: [
         Self.certificateField + Self.base64(client.certificate),
         Self.keyField + Self.base64(client.key),
@@ -152,11 +151,11 @@ package struct KubernetesFiles: Sendable {
     }.first.map { String(decoding: $0, as: UTF8.self) }
   }
 
-  /// When the certificates here end, by name, in seconds since 1970. Unreadable ones are left out.
-  package var certificateEnds: [(name: String, end: Int64)] {
-    let authority = try? authorityPEM()?.certificate
+  /// When the certificates here end, by name. Unreadable ones are left out.
+  package var certificateEnds: [(name: String, end: Timestamp)] {
+    let ca = try? caPEM()?.certificate
     let certificates = [
-      ("kubernetes-ca", authority), ("kubeconfig", kubeconfigValue(Self.certificateField)),
+      ("kubernetes-ca", ca), ("kubeconfig", kubeconfigValue(Self.certificateField)),
     ]
     return certificates.compactMap { name, text in
       text.flatMap { try? CertificateDates.validity(ofPEM: $0).until }.map { (name, $0) }
@@ -164,12 +163,12 @@ package struct KubernetesFiles: Sendable {
   }
 
   private func clientOfKubeconfig(
-    _ authority: KubernetesCA
+    _ ca: KubernetesCA
   ) -> (certificate: String, key: String)? {
     guard let certificate = kubeconfigValue(Self.certificateField),
       let key = kubeconfigValue(Self.keyField),
-      authority.hasIssued(
-        certificatePEM: certificate, privateKeyPEM: key, now: Timestamp.now.milliseconds / 1000)
+      ca.hasIssued(
+        certificatePEM: certificate, privateKeyPEM: key, now: .now)
     else { return nil }
     return (certificate, key)
   }
@@ -179,9 +178,9 @@ package struct KubernetesFiles: Sendable {
   /// printing it reveals no secret.
   /// - Parameter certificate: a file with another certificate and its key.
   package func writeWorkerKubeconfig(proxy: Address, certificate: String? = nil) throws {
-    guard let authority = try authorityPEM()?.certificate else { return }
+    guard let ca = try caPEM()?.certificate else { return }
     try writeKubeconfig(
-      server: proxy, authority: authority,
+      server: proxy, ca: ca,
       // The servers' certificates do not contain every address of a proxy.
       name: "kubernetes",
       user: [
@@ -191,10 +190,10 @@ package struct KubernetesFiles: Sendable {
   }
 
   private func writeKubeconfig(
-    server: Address, authority: String, name: String?, user: [String]
+    server: Address, ca: String, name: String?, user: [String]
   ) throws {
     let cluster =
-      ["certificate-authority-data: \(Self.base64(authority))", "server: https://\(server)"]
+      ["certificate-authority-data: \(Self.base64(ca))", "server: https://\(server)"]
       + (name.map { ["tls-server-name: \($0)"] } ?? [])
     let text = Self.kubeconfig(cluster: cluster, user: user)
     try directory.write(Array(text.utf8), to: directory.kubeconfig)
@@ -202,10 +201,10 @@ package struct KubernetesFiles: Sendable {
 
   /// Returns a kubeconfig that needs no other file.
   /// - Parameter pem: a certificate and its key.
-  package static func kubeconfig(server: Address, authority: String, pem: String) -> String {
+  package static func kubeconfig(server: Address, ca: String, pem: String) -> String {
     let start = pem.ranges(of: "-----BEGIN").last?.lowerBound ?? pem.endIndex
     return kubeconfig(
-      cluster: ["certificate-authority-data: \(base64(authority))", "server: https://\(server)"],
+      cluster: ["certificate-authority-data: \(base64(ca))", "server: https://\(server)"],
       user: [
         certificateField + base64(String(pem[..<start])), keyField + base64(String(pem[start...])),
       ])

@@ -7,9 +7,9 @@ extension LogExamination {
   /// Examines a node's datastore, or a copy of its records, and prints the findings. Runs in the
   /// child.
   /// - Parameter isWhole: verifies the checksums of all records, too.
-  package static func performDatastore(_ folder: String, isWhole: Bool) {
+  package static func performDatastore(_ directory: String, isWhole: Bool) {
     do {
-      try DatastoreFiles.examine(folder, isWhole: isWhole)
+      try DatastoreFiles.examine(directory, isWhole: isWhole)
     } catch {
       let fault = DatastoreFault(describing: error)
       say(fault.cause == .damage ? "damage \(fault)" : "fault 1 \(fault)")
@@ -31,15 +31,17 @@ extension LogExamination {
     return try datastoreDamage(in: directory.datastore, isWhole: isWhole)
   }
 
-  /// Examines a folder with a datastore, or with a copy of its records, in another process.
+  /// Examines a directory with a datastore, or with a copy of its records, in another process.
   /// - Returns: what is damaged; nil if nothing is.
   /// - Throws: `Failure` if the files cannot be examined, as without permission.
-  package static func datastoreDamage(in folder: String, isWhole: Bool) throws(Failure) -> String? {
+  package static func datastoreDamage(in directory: String, isWhole: Bool) throws(Failure)
+    -> String?
+  {
     let (output, status) = try runChild(
-      ["muster", "examine-log", folder, "--datastore"] + (isWhole ? ["--whole"] : []))
+      ["muster", "examine-log", directory, "--datastore"] + (isWhole ? ["--whole"] : []))
     var examination = LogExamination()
     if try examination.take(output) { return examination.damage }
-    let signal = try signalText(status, folder)
+    let signal = try signalText(status, directory)
     return "data.mdb, \(signal)"
   }
 }

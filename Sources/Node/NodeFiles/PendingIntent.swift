@@ -1,5 +1,6 @@
 // The commands that change this node's cluster, while they have no outcome.
 
+import Basics
 package import Platform
 
 /// A command that changes this node's cluster. A file stores it until it has an outcome.
@@ -22,13 +23,13 @@ package struct CommandDeadline: Codable, Sendable, Equatable {
 
   package init(_ deadline: Deadline) {
     boot = Self.boot
-    end = deadline.end
+    end = deadline.end.nanoseconds
   }
 
-  /// The remaining seconds; nil if the deadline has passed.
-  package var left: Double? {
-    let now = MonotonicClock.now()
-    return boot == Self.boot && now < end ? Double(end - now) / 1_000_000_000 : nil
+  /// The remaining time; nil if the deadline has passed.
+  package var remaining: Duration? {
+    let remaining = Instant(nanoseconds: end) - MonotonicClock.now()
+    return boot == Self.boot && remaining > .zero ? remaining : nil
   }
 
   private static var boot: String {

@@ -8,7 +8,7 @@ import Platform
 
 /// `addresses.json`: what a node has seen of its machine's addresses, if nobody chose its own.
 package struct AddressHistory: Codable, Equatable, Sendable {
-  private struct Companion: Codable, Equatable {
+  private struct OtherAddress: Codable, Equatable {
     var address: String
     var interface: String
   }
@@ -22,7 +22,7 @@ package struct AddressHistory: Codable, Equatable, Sendable {
   /// The addresses that the node has moved away from, the oldest first.
   private var earlier: [String] = []
   /// The addresses of the same family that the machine has had beside the node's.
-  private var companions: [Companion] = []
+  private var companions: [OtherAddress] = []
 
   /// Creates the history of a node that has seen nothing yet.
   package init(at host: Host) { address = host.description }
@@ -65,7 +65,7 @@ package struct AddressHistory: Codable, Equatable, Sendable {
     let seen = own.filter { other in
       other.host != present.host && isOfSameFamily(other) && !other.host.isLoopback
         && !other.isTemporary && (!other.isVirtual || other.interface == interface)
-    }.map { Companion(address: "\($0.host)", interface: $0.interface) }
+    }.map { OtherAddress(address: "\($0.host)", interface: $0.interface) }
     companions = companions.filter { !seen.contains($0) }.suffix(Self.limit) + seen
   }
 

@@ -81,7 +81,7 @@ extension AgentOptions {
       let value =
         switch option.property {
         case .number, .boolean: given
-        case .text, .folder: quoted(given)
+        case .text, .directory: quoted(given)
         case .list(let path, _): "[\(self[keyPath: path].map(quoted).joined(separator: ", "))]"
         }
       let below = lines[(start + 1)...].prefix { $0.hasPrefix(" ") || $0.hasPrefix("- ") }

@@ -28,7 +28,7 @@ package struct AgentOptions: Equatable, Sendable {
   /// A duration like 5s or 10m.
   package var watchProgress: String?
   package var metrics: String?
-  /// The folder with the programs of Kubernetes.
+  /// The directory with the programs of Kubernetes.
   package var kubernetes: String?
   package var labels: [String] = []
   package var taints: [String] = []
@@ -64,11 +64,11 @@ package struct AgentOptions: Equatable, Sendable {
   package func merged() throws -> AgentOptions {
     var out = self
     let current = FileManager.default.currentDirectoryPath
-    out.makeFoldersAbsolute(in: current)
+    out.makeDirectoriesAbsolute(in: current)
     if let bytes = try DataDirectory(dataDirectory).read(file) {
       try out.fill(from: bytes, file: file)
       let path = URL(filePath: file.hasPrefix("/") ? file : current + "/" + file)
-      out.makeFoldersAbsolute(in: path.deletingLastPathComponent().path)
+      out.makeDirectoriesAbsolute(in: path.deletingLastPathComponent().path)
     } else if config != nil {
       throw Failure("cannot read \(file): no such file", .usage)
     }
@@ -80,8 +80,8 @@ package struct AgentOptions: Equatable, Sendable {
   }
 
   /// An empty path stands for none.
-  private mutating func makeFoldersAbsolute(in base: String) {
-    for case .folder(let property) in OptionDefinition.all.map(\.property) {
+  private mutating func makeDirectoriesAbsolute(in base: String) {
+    for case .directory(let property) in OptionDefinition.all.map(\.property) {
       guard let path = self[keyPath: property], !path.hasPrefix("/") else { continue }
       let parts = (base + "/" + path).split(separator: "/").filter { $0 != "." }
       self[keyPath: property] = path.isEmpty ? nil : "/" + parts.joined(separator: "/")
@@ -174,10 +174,10 @@ package struct AgentOptions: Equatable, Sendable {
       },
       metrics: try metrics.map { try Self.address($0, "--metrics") },
       backup: try backup.map { try BackupSchedule(parsing: $0) },
-      watchProgress: try watchProgress.map { try Self.seconds($0, "--watch-progress") }
+      watchProgress: try watchProgress.map { try Self.duration($0, "--watch-progress") }
         ?? OptionDefault.watchProgress,
       failureDomain: try domain(), peers: try peerAddresses(),
-      hookTimeout: try hookSeconds(), acceptsMicroK8s: acceptsMicroK8s ?? false,
+      hookTimeout: try parsedHookTimeout(), acceptsMicroK8s: acceptsMicroK8s ?? false,
       hasProxy: !(hasNoProxy ?? false), kubernetes: kubernetes,
       chosenAddresses: extraAddresses.isEmpty ? [] : extra)
     settings.use(programs: settings.dataDirectory.managedPrograms)
@@ -205,13 +205,13 @@ package struct AgentOptions: Equatable, Sendable {
     return out
   }
 
-  private func hookSeconds() throws -> Int64 {
+  private func parsedHookTimeout() throws -> Duration {
     guard let hookTimeout else { return OptionDefault.hookTimeout }
-    let seconds = try Self.seconds(hookTimeout, "--hook-timeout")
-    guard seconds <= 86_400 else {
+    let timeout = try Self.duration(hookTimeout, "--hook-timeout")
+    guard timeout <= .seconds(86_400) else {
       throw Failure("--hook-timeout \(hookTimeout): a hook may take a day at most", .usage)
     }
-    return seconds
+    return timeout
   }
 
   func nodeName(_ recorded: NodeFile?) throws -> String {
@@ -234,8 +234,8 @@ package struct AgentOptions: Equatable, Sendable {
     try parse(text, flag) { try Address(parsing: $0) }
   }
 
-  private static func seconds(_ text: String, _ flag: String) throws -> Int64 {
-    try parse(text, flag) { try DurationText.seconds($0) }
+  private static func duration(_ text: String, _ flag: String) throws -> Duration {
+    try parse(text, flag) { try DurationText.parse($0) }
   }
 
   private static func parse<Value>(

@@ -26,27 +26,27 @@ package struct AgentSettings: Sendable {
   package var metrics: Address?
   /// When this node takes backups; nil for never.
   package var backup: BackupSchedule?
-  /// Seconds after which a silent watch of the datastore gets the current revision.
-  package var watchProgress: Int64 = OptionDefault.watchProgress
+  /// The time after which a silent watch of the datastore gets the current revision.
+  package var watchProgress: Duration = OptionDefault.watchProgress
   /// The failure domain as the operator typed it; nil if none was given.
   package var failureDomain: String?
   /// Addresses from `--peer`, by node name: they are tried before the recorded ones.
   package var peers: [String: Host] = [:]
-  /// Seconds after which a hook times out.
-  package var hookTimeout: Int64 = OptionDefault.hookTimeout
+  /// The time after which a hook times out.
+  package var hookTimeout: Duration = OptionDefault.hookTimeout
   /// Whether MicroK8s workers may join even if no real API server is known.
   package var acceptsMicroK8s = false
   /// Whether this node forwards connections to the API servers.
   package var hasProxy = true
   /// The options from flags and environment.
   package var givenOptions: AgentOptions = AgentOptions()
-  /// Those, merged with `agent.yaml` as it was at the start.
+  /// The given options, merged with `agent.yaml` as it was at the start.
   package var options: AgentOptions = AgentOptions()
-  /// The folder from which muster runs Kubernetes; nil if it runs none.
+  /// The directory from which muster runs Kubernetes; nil if it runs none.
   package var kubernetes: String?
   /// Whether that is the one that `muster init` or a join has fetched.
   package var hasManagedPrograms: Bool = false
-  /// The release in that folder, once the cluster has accepted it.
+  /// The release in that directory, once the cluster has accepted it.
   package var kubernetesRelease: KubernetesRelease?
   /// The extra addresses that an operator gave. Those of the machine come and go with its pods.
   package var chosenAddresses: [Host] = []
@@ -81,10 +81,10 @@ package struct AgentSettings: Sendable {
     hasManagedPrograms || kubernetes == nil && givenEndpoint == nil
   }
 
-  /// Takes a folder that muster has fetched, unless `takesPrograms` is false.
-  package mutating func use(programs folder: String?) {
-    guard takesPrograms, let folder else { return }
-    kubernetes = folder
+  /// Takes a directory that muster has fetched, unless `takesPrograms` is false.
+  package mutating func use(programs directory: String?) {
+    guard takesPrograms, let directory else { return }
+    kubernetes = directory
     hasManagedPrograms = true
   }
 

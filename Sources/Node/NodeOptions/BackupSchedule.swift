@@ -8,12 +8,12 @@ package import Platform
 /// When an agent takes backups, and where it keeps them.
 package struct BackupSchedule: Equatable, Sendable {
   /// The time between two backups.
-  package var seconds: Int64
+  package var interval: Duration
   /// The number of backups that stay.
   package var kept: Int
-  package var folder: String
+  package var directory: String
 
-  /// Parses the option. The folder comes last, so it may have commas and spaces.
+  /// Parses the option. The directory comes last, so it may have commas and spaces.
   /// - Throws: `Failure` with exit code 2.
   package init(parsing text: String) throws(Failure) {
     func wrong(_ why: String) -> Failure {
@@ -28,7 +28,7 @@ package struct BackupSchedule: Equatable, Sendable {
       throw wrong("a schedule is like \"every 6h, keep 12, to /mnt/backups\"")
     }
     do {
-      seconds = try DurationText.seconds(values[0])
+      interval = try DurationText.parse(values[0])
     } catch {
       throw wrong("\(error)")
     }
@@ -37,6 +37,6 @@ package struct BackupSchedule: Equatable, Sendable {
       throw wrong("the folder must be a path that begins with /")
     }
     kept = count
-    folder = values[2]
+    directory = values[2]
   }
 }

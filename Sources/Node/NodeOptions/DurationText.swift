@@ -10,13 +10,17 @@ package enum DurationText {
   /// The accepted format, for messages.
   package static let acceptedFormat = "a whole number of seconds, or like 90s, 5m, 1h30m, 7d, 1y"
 
-  /// Returns whole seconds. Units go from the largest to the smallest, each at most once.
+  /// Returns a duration of whole seconds.
+  /// Units go from the largest to the smallest, each at most once.
   /// - Throws: `Failure` with exit code 2 and the accepted format: for empty text, signs, spaces,
   ///   fractions, other digits, repeated or unordered units, more than a hundred years, and 0
   ///   unless allowed.
-  package static func seconds(_ text: String, allowingZero: Bool = false) throws(Failure) -> Int64 {
-    guard let total = TypedValue.seconds(text) else { throw invalid(text, acceptedFormat) }
-    guard total > 0 || allowingZero else { throw invalid(text, "more than 0: \(acceptedFormat)") }
+  package static func parse(_ text: String, allowingZero: Bool = false) throws(Failure) -> Duration
+  {
+    guard let total = TypedValue.duration(text) else { throw invalid(text, acceptedFormat) }
+    guard total > .zero || allowingZero else {
+      throw invalid(text, "more than 0: \(acceptedFormat)")
+    }
     guard total <= TypedValue.longestDuration else {
       throw invalid(text, "at most 36500d: \(acceptedFormat)")
     }

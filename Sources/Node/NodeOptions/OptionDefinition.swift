@@ -1,6 +1,7 @@
 // The table of the agent's options. A row gives an option its flag and help, its environment
 // variable, its key in agent.yaml and its line in `config show`.
 
+import Basics
 import NodeFiles
 
 /// One option of the agent.
@@ -14,7 +15,7 @@ package struct OptionDefinition: Sendable {
     case list(Path<[String]>, String)
     case boolean(Path<Bool?>)
     /// A path, which `AgentOptions.merged` makes absolute.
-    case folder(Path<String?>)
+    case directory(Path<String?>)
   }
 
   /// The flag without its dashes, and the key in `agent.yaml`.
@@ -46,7 +47,7 @@ package struct OptionDefinition: Sendable {
   /// Returns the value as its environment variable would have it; nil if it was not given.
   func text(in options: AgentOptions) -> String? {
     switch property {
-    case .text(let path, _), .folder(let path): options[keyPath: path]
+    case .text(let path, _), .directory(let path): options[keyPath: path]
     case .number(let path, _): options[keyPath: path]?.description
     case .boolean(let path): options[keyPath: path]?.description
     case .list(let path, _):
@@ -101,7 +102,7 @@ package struct OptionDefinition: Sendable {
 
   /// What a running agent does beside the membership.
   private static let services: [OptionDefinition] = [
-    Self("kubernetes", .folder(\.kubernetes), "Run Kubernetes from the programs in this folder"),
+    Self("kubernetes", .directory(\.kubernetes), "Run Kubernetes from the programs in this folder"),
     Self(
       "label", .list(\.labels, "key=value"), "A label with which the Node registers, repeatable"),
     Self(
@@ -122,11 +123,11 @@ package struct OptionDefinition: Sendable {
     Self(
       "hook-timeout", .text(\.hookTimeout, "duration"),
       "How long one program in DATA_DIR/hooks.d may take",
-      default: "\(OptionDefault.hookTimeout)s"),
+      default: "\(OptionDefault.hookTimeout.wholeSeconds)s"),
     Self(
       "watch-progress", .text(\.watchProgress, "duration"),
       "How often the datastore tells silent watches the current revision",
-      default: "\(OptionDefault.watchProgress)s"),
+      default: "\(OptionDefault.watchProgress.wholeSeconds)s"),
     Self(
       "metrics", .text(\.metrics, "host:port"),
       "Serve metrics to Prometheus here, over plain HTTP. Clients of other machines need the "
@@ -144,11 +145,11 @@ package struct OptionDefinition: Sendable {
   ]
 }
 
-/// The defaults that are numbers. Durations are in seconds.
+/// The defaults that are numbers.
 enum OptionDefault {
   static let clusterPort = 25000
   static let datastorePort = 19001
   static let apiserverPort = 16443
-  static let hookTimeout: Int64 = 60
-  static let watchProgress: Int64 = 5
+  static let hookTimeout = Duration.seconds(60)
+  static let watchProgress = Duration.seconds(5)
 }

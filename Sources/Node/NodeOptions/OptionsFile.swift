@@ -23,7 +23,7 @@ extension AgentOptions {
         Failure("\(option.variable) is \"\(text)\", \(expected) is expected", .usage)
       }
       switch option.property {
-      case .text(let path, _), .folder(let path): self[keyPath: path] = text
+      case .text(let path, _), .directory(let path): self[keyPath: path] = text
       case .list(let path, _): self[keyPath: path] = TypedValue.items(text).filter { !$0.isEmpty }
       case .number(let path, _):
         guard let number = Int(text) else { throw wrong("a number") }
@@ -67,7 +67,7 @@ extension AgentOptions {
     }
     switch OptionDefinition.all.first(where: { $0.name == field.key })?.property {
     case nil: return false
-    case .text(let path, _), .folder(let path):
+    case .text(let path, _), .directory(let path):
       guard let text = value.text else { throw wrong("one value") }
       return fill(path, text)
     case .number(let path, _):

@@ -114,7 +114,7 @@ extension AgentOptions {
   }
 
   /// How long a node waits for a better address than one of a container bridge or a VPN.
-  private static let patience = Duration.seconds(30)
+  private static let gracePeriod = Duration.seconds(30)
 
   /// Returns the settings once this machine has the address that they need. Meanwhile the log and
   /// the service manager get the reason for waiting.
@@ -126,7 +126,7 @@ extension AgentOptions {
     var reported: String?
     while true {
       do {
-        let waitsForBetter = ContinuousClock.now - start <= Self.patience
+        let waitsForBetter = ContinuousClock.now - start <= Self.gracePeriod
         return try locating { try resolved(recorded: recorded, takesVirtual: !waitsForBetter) }
       } catch let missing as MissingAddress {
         if reported != missing.description { logger.warning("waiting for the network: \(missing)") }

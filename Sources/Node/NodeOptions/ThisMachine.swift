@@ -94,7 +94,7 @@ package enum ThisMachine {
         host.unreachableReason == nil, !out.contains(where: { $0.host == host })
       else { continue }
       let network = device.netmask.flatMap { AddressRange("\(text)/\(bits(of: $0))") }
-      // Those of muster's network come and go with the pods.
+      // The interfaces of muster's network come and go with the pods.
       if ["muster", "veth"].contains(where: device.name.hasPrefix),
         network?.bits == (host.isIPv6 ? 128 : 32)
       {

@@ -13,24 +13,24 @@ package enum ObjectMoment: Sendable {
 
 /// Reads an archive. The agent may write to it meanwhile.
 package struct ArchiveReader: Sendable {
-  package let folder: String
+  package let directory: String
   package let catalog: Catalog
 
   /// Reads the headers of all files.
-  package init(folder: String) throws {
-    let segments = try PathReader.names(in: folder).compactMap { name -> Segment? in
-      guard let blocks = try BlockSource(path: "\(folder)/\(name)")?.blocks() else { return nil }
+  package init(directory: String) throws {
+    let segments = try PathReader.names(in: directory).compactMap { name -> Segment? in
+      guard let blocks = try BlockSource(path: "\(directory)/\(name)")?.blocks() else { return nil }
       return Segment(blocks).flatMap { $0.name == name ? $0 : nil }
     }
-    self.init(folder: folder, Catalog(segments))
+    self.init(directory: directory, Catalog(segments))
   }
 
-  package init(folder: String, _ catalog: Catalog) {
-    self.folder = folder
+  package init(directory: String, _ catalog: Catalog) {
+    self.directory = directory
     self.catalog = catalog
   }
 
-  func path(_ segment: Segment) -> String { "\(folder)/\(segment.name)" }
+  func path(_ segment: Segment) -> String { "\(directory)/\(segment.name)" }
 
   func blocks(of segment: Segment) throws -> [StoredBlock] {
     guard let source = try BlockSource(path: path(segment)) else {
@@ -157,12 +157,8 @@ package struct ArchiveReader: Sendable {
 
   /// Says which times the archive has.
   package var reach: String {
-    let runs = completeRuns.map { "\(Self.text($0.from)) to \(Self.text($0.until))" }
+    let runs = completeRuns.map { "\($0.startTime.rfc3339) to \($0.endTime.rfc3339)" }
     return runs.isEmpty ? "It is empty" : "It has \(shortList(runs.reversed()))"
-  }
-
-  private static func text(_ milliseconds: Int64) -> String {
-    Timestamp(milliseconds: milliseconds).rfc3339
   }
 
   /// Returns the revision of a moment, and whether the last change before it has an exact time.
@@ -182,22 +178,20 @@ package struct ArchiveReader: Sendable {
       if let now, let last = runs.indices.last {
         runs[last].until = max(runs[last].until, now.milliseconds)
       }
-      let wanted = time.milliseconds
-      if let run = runs.last(where: { $0.from <= wanted && wanted <= $0.until }) {
+      if let run = runs.last(where: { $0.startTime <= time && time <= $0.endTime }) {
         return try position(at: time, in: run)
       }
       var place = "in a gap of"
-      if runs.allSatisfy({ wanted > $0.until }) { place = "after the end of" }
-      if runs.allSatisfy({ wanted < $0.from }) { place = "before" }
+      if runs.allSatisfy({ time > $0.endTime }) { place = "after the end of" }
+      if runs.allSatisfy({ time < $0.startTime }) { place = "before" }
       throw Failure("\(time.rfc3339) lies \(place) the archive. \(reach)", .refused)
     }
   }
 
   private func position(at time: Timestamp, in run: Extent) throws -> (ArchivePosition, Bool) {
     var isExact = true
-    let wanted = time.milliseconds
     let candidates = catalog.segments.filter { !$0.isBase && run.has($0.extent.end) }
-    guard let segment = candidates.first(where: { $0.extent.until > wanted }) else {
+    guard let segment = candidates.first(where: { $0.extent.endTime > time }) else {
       return (run.end, true)
     }
     var revision = segment.extent.through

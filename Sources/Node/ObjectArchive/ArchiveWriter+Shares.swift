@@ -1,6 +1,7 @@
 // When the archive is full, an object or namespace that takes more than its share loses its oldest
 // values first. Its changes stay listed. Only then are the oldest files deleted.
 
+import Basics
 package import Datastore
 import Zlib
 
@@ -44,7 +45,7 @@ extension ArchiveWriter {
         continue
       }
       if let previous, changes <= Catalog.changesUntilBase(after: previous, limit: limit),
-        segment.extent.from - previous.extent.from < Self.openTimeLimit,
+        segment.extent.startTime - previous.extent.startTime < Self.openTimeLimit,
         catalog.runs.contains(where: { $0.has(previous.extent.end) && $0.has(segment.extent.end) }),
         try reader.keys(in: previous, withheld: true).isDisjoint(
           with: reader.keys(in: segment, withheld: false))

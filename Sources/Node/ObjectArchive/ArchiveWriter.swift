@@ -1,6 +1,7 @@
 // New blocks are appended to the newest file. When that is large or old, it is written again as
 // one block, which compresses better and is searched faster. All other files appear by a rename.
 
+import Basics
 package import Datastore
 import Glibc
 import Membership
@@ -13,8 +14,8 @@ package struct ArchiveWriter: Sendable {
   private static let openBlockLimit = 1000
   /// A file of so few blocks would gain too little from being written again.
   private static let fewBlocks = 4
-  /// In milliseconds.
-  static let openTimeLimit: Int64 = 6 * 3_600_000
+  /// The longest time that the open file of changes covers.
+  static let openTimeLimit = Duration.seconds(6 * 3600)
 
   private let files: DataDirectory
   package private(set) var catalog: Catalog
@@ -25,16 +26,16 @@ package struct ArchiveWriter: Sendable {
   /// Who takes the room of each file, once the archive has been full.
   var usage: [Segment: [Share: Int]] = [:]
 
-  package var reader: ArchiveReader { ArchiveReader(folder: files.path, catalog) }
+  package var reader: ArchiveReader { ArchiveReader(directory: files.path, catalog) }
 
   /// Opens an archive, and removes what a crash has left.
-  package init(folder: String) throws {
-    files = DataDirectory(folder)
-    try files.makeFolder(folder)
-    catalog = try ArchiveReader(folder: folder).catalog
+  package init(directory: String) throws {
+    files = DataDirectory(directory)
+    try files.makeDirectory(directory)
+    catalog = try ArchiveReader(directory: directory).catalog
     let names = Set(catalog.segments.map(\.name))
-    for name in try PathReader.names(in: folder) where !names.contains(name) {
-      try files.removeTree("\(folder)/\(name)")
+    for name in try PathReader.names(in: directory) where !names.contains(name) {
+      try files.removeTree("\(directory)/\(name)")
     }
     // After a power cut, the last block may have its header and lack the rest.
     if let newest = catalog.segments.last(where: { !$0.isBase }) {
@@ -77,7 +78,7 @@ package struct ArchiveWriter: Sendable {
     size += header.parts.reduce(0) { $0 + $1.expandedSize }
     catalog.add(segment)
     if size < Block.usualSize, blocks < Self.openBlockLimit,
-      segment.extent.until - segment.extent.from < Self.openTimeLimit
+      segment.extent.endTime - segment.extent.startTime < Self.openTimeLimit
     {
       open = (segment, blocks, size)
     } else {

@@ -46,15 +46,15 @@ package struct AuditTrail: Sendable {
   private struct Request {
     var user: String
     var verb: String
-    var times: ClosedRange<Int64>
+    var times: ClosedRange<Timestamp>
   }
 
   /// Only the lines of these are decoded, which costs far more than to look for a field.
   private static let verbs = ["create", "update", "patch", "delete"]
   /// These change no object.
   private static let idleSubresources: Set = ["exec", "attach", "portforward", "proxy", "token"]
-  /// The milliseconds by which the clocks of agent and API server may be read apart.
-  private static let slack: Int64 = 3
+  /// The time by which the clocks of agent and API server may be read apart.
+  private static let slack = Duration.milliseconds(3)
   private static let chunkSize = 64 << 10
   private static let readLimit = 16 << 20
 
@@ -86,7 +86,7 @@ package struct AuditTrail: Sendable {
     else { return false }
     let start = text(after: #"ReceivedTimestamp":""#, in: line)
     return start.flatMap(Timestamp.init(rfc3339:)).map {
-      $0.milliseconds - slack <= time.milliseconds
+      $0 - slack <= time
     } ?? false
   }
 
@@ -122,7 +122,7 @@ package struct AuditTrail: Sendable {
     let subject = line.objectRef
     let request = Request(
       user: line.author, verb: line.verb,
-      times: start.milliseconds - Self.slack...end.milliseconds + Self.slack)
+      times: start - Self.slack...end + Self.slack)
     let group = subject.apiGroup ?? ""
     // The keys of most built-in kinds lack their group.
     var resources = group.contains(".") ? ["\(subject.resource).\(group)"] : []
@@ -135,13 +135,13 @@ package struct AuditTrail: Sendable {
   }
 
   /// Returns the users whose requests could have made a change at that time.
-  package func users(behind inquiry: AuthorQuery, at time: Timestamp) -> [String] {
-    let key = ObjectKey(inquiry.key)
+  package func users(behind query: AuthorQuery, at time: Timestamp) -> [String] {
+    let key = ObjectKey(query.key)
     let parts = key.parts
     let nameless = requests[ObjectKey(parts.resource, in: parts.namespace, named: "")] ?? []
-    let fitting = nameless.filter { ($0.verb == "create") == (inquiry.action == .created) }
+    let fitting = nameless.filter { ($0.verb == "create") == (query.action == .created) }
     let all = (requests[key] ?? []) + fitting
-    return Set(all.filter { $0.times.contains(time.milliseconds) }.map(\.user)).sorted()
+    return Set(all.filter { $0.times.contains(time) }.map(\.user)).sorted()
   }
 }
 

@@ -56,12 +56,12 @@ extension ChangeBatch {
 
   /// Returns the block that follows `head`. A change happened when the first node applied it: the
   /// others may have been catching up.
-  package func block(after head: Extent, by witnesses: [NodeEvidence], at now: Timestamp) -> Block {
+  package func block(after head: Extent, by nodes: [NodeEvidence], at now: Timestamp) -> Block {
     let count = min(changes.count, Self.inquiryLimit)
-    let answering = witnesses.filter { $0.testimonies?.count == count + 1 }
+    let answering = nodes.filter { $0.testimonies?.count == count + 1 }
     func time(_ place: Int) -> Int64? {
-      answering.compactMap { witness in
-        witness.testimonies?[place].age.map { witness.time.milliseconds - max(0, $0) / 1000 }
+      answering.compactMap { node in
+        node.testimonies?[place].age.map { node.time.milliseconds - max(0, $0) / 1000 }
       }.min()
     }
     // The clock may have been set back.
@@ -75,7 +75,7 @@ extension ChangeBatch {
       stamped[place].isTimeExact = seen != nil
       let users = Set(answering.flatMap { $0.testimonies?[min(place, count)].users ?? [] })
       // A node that is silent may know of another request.
-      if users.count == 1, answering.count == witnesses.count {
+      if users.count == 1, answering.count == nodes.count {
         stamped[place].author = users.first
       }
     }

@@ -29,10 +29,12 @@ package struct Extent: Hashable, Codable, Sendable {
   package var incarnation: UInt64
   package var after: Revision
   package var through: Revision
-  /// The times of those two revisions, in milliseconds since 1970.
+  /// The times of those two revisions as they are stored and sent, in milliseconds since 1970.
   package var from: Int64
   package var until: Int64
 
+  package var startTime: Timestamp { Timestamp(milliseconds: from) }
+  package var endTime: Timestamp { Timestamp(milliseconds: until) }
   package var start: ArchivePosition { .init(incarnation, after) }
   package var end: ArchivePosition { .init(incarnation, through) }
 
@@ -128,7 +130,7 @@ package struct Catalog: Equatable, Sendable {
   package func needsBase(within limit: ArchiveLimit, at now: Timestamp) -> Bool {
     guard let head = runs.last?.end, let base = base(for: head) else { return true }
     let since = Catalog(segments.filter { $0.extent.end > base.extent.end }).size
-    let isOld = now.milliseconds - base.extent.until > limit.seconds * 1000 / 4
+    let isOld = now - base.extent.endTime > limit.age / 4
     return since > Self.changesUntilBase(after: base, limit: limit.bytes) || isOld && since > 0
   }
 
@@ -138,8 +140,8 @@ package struct Catalog: Equatable, Sendable {
     var rest = self
     for next in segments where next.isBase {
       let older = rest.segments.filter { $0 != next && $0.extent.end <= next.extent.start }
-      guard let until = older.map(\.extent.until).max() else { continue }
-      guard rest.size > limit.bytes || now.milliseconds - until > limit.seconds * 1000 else {
+      guard let until = older.map(\.extent.endTime).max() else { continue }
+      guard rest.size > limit.bytes || now - until > limit.age else {
         break
       }
       rest.segments.removeAll { $0 != next && $0.extent.end <= next.extent.start }

@@ -4,7 +4,7 @@ import Membership
 /// A question about the changes of objects.
 package struct ChangeQuery: Sendable {
   /// The answer.
-  package struct Found: Sendable {
+  package struct Matches: Sendable {
     /// The oldest first.
     package var changes: [ArchivedChange] = []
     /// Whether the limit has left out older ones.
@@ -51,15 +51,15 @@ package struct ChangeQuery: Sendable {
       && [nil, parts.name].contains(name)
   }
 
-  private func touches(from: Int64, until end: Int64) -> Bool {
-    end >= since?.milliseconds ?? .min && from <= until?.milliseconds ?? .max
+  private func touches(from: Timestamp, until end: Timestamp) -> Bool {
+    end >= since ?? end && from <= until ?? from
   }
 
-  package func run(on archive: ArchiveReader) throws -> Found {
-    var found = Found()
+  package func run(on archive: ArchiveReader) throws -> Matches {
+    var found = Matches()
     let known = after ?? ArchivePosition(0, 0)
     try archive.forEachChange(with: words) { extent in
-      extent.end > known && touches(from: extent.from, until: extent.until)
+      extent.end > known && touches(from: extent.startTime, until: extent.endTime)
     } _: { row in
       guard row.position > known, matches(row.change) else { return true }
       found.isCut = found.changes.count >= limit
@@ -68,12 +68,14 @@ package struct ChangeQuery: Sendable {
     }
     found.changes.reverse()
     let runs = archive.catalog.runs
-    let oldest = found.isCut ? found.changes.first?.change.time.milliseconds : nil
+    let oldest = found.isCut ? found.changes.first?.change.time : nil
     for (earlier, later) in zip(runs, runs.dropFirst())
-    where touches(from: earlier.until, until: later.from) && later.from >= oldest ?? .min {
-      found.gaps.append((Timestamp(milliseconds: earlier.until), .init(milliseconds: later.from)))
+    where touches(from: earlier.endTime, until: later.startTime)
+      && later.startTime >= oldest ?? later.startTime
+    {
+      found.gaps.append((earlier.endTime, later.startTime))
     }
-    found.beginning = runs.first.map { Timestamp(milliseconds: $0.from) }
+    found.beginning = runs.first?.startTime
     return found
   }
 }

@@ -20,7 +20,7 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
   /// Leases change all day and explain nothing. The others are the API servers' own notes.
   private static let leftOut = ["leases/", "masterleases/", "peerserverleases/", "ranges/"]
     .map { Array((prefix + $0).utf8) }
-  /// The resources whose folders have other names.
+  /// The resources whose directories have other names.
   private static let renamed = [
     "minions": "nodes", "controllers": "replicationcontrollers", "ingress": "ingresses",
     "services/specs": "services", "services/endpoints": "endpoints",
@@ -45,9 +45,9 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
 
   package init(_ resource: String, in namespace: String = "", named name: String) {
     let words = resource.split(separator: ".", maxSplits: 1)
-    let folder =
+    let directory =
       Self.renamed.first { $0.value == resource }?.key ?? words.reversed().joined(separator: "/")
-    text = Self.prefix + [folder, namespace, name].filter { !$0.isEmpty }.joined(separator: "/")
+    text = Self.prefix + [directory, namespace, name].filter { !$0.isEmpty }.joined(separator: "/")
   }
 
   package var parts: Parts {
@@ -72,7 +72,7 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
   /// As kubectl takes it, without the namespace: `deployments/web`.
   package var description: String { escapedForDisplay("\(parts.resource)/\(parts.name)") }
 
-  /// The same as a word of a command.
+  /// The description as a word of a command.
   package var word: String { shellQuotedForDisplay("\(parts.resource)/\(parts.name)") }
 
   /// The arguments that name it in a command.

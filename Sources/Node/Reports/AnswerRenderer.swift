@@ -61,7 +61,7 @@ struct StatusJSON: Encodable {
   var rollout: String?
   /// Left out if no node differs.
   var differences: [String]?
-  /// Those that are enabled. Left out if the cluster has no settings.
+  /// The add-ons that are enabled. Left out if the cluster has no settings.
   var addons: [String]?
   var troubles: [ProblemJSON]
   var alerts: [Alert]
@@ -109,10 +109,10 @@ struct StatusJSON: Encodable {
     }
     datastore = report.datastoreCondition
     alerts = (report.datastoreCondition?.alerts ?? []) + report.alerts
-    timeAheadMilliseconds = report.timeAhead
+    timeAheadMilliseconds = report.timeAhead?.wholeMilliseconds
     standstill = report.stalledElection
     next = report.next
-    if case .local(let age) = report.basis { sinceLeaderMilliseconds = age }
+    if case .local(let age) = report.basis { sinceLeaderMilliseconds = age?.wholeMilliseconds }
     confirmed = report.basis == .confirmed
     replayed = report.basis == .replayed
     running = NullableBool(value: replayed ? nil : true)
@@ -123,10 +123,11 @@ struct StatusJSON: Encodable {
 }
 
 extension StatusJSON.Verdict {
-  init(_ verdict: HighAvailability.Assessment, by: String? = nil, age: Int64? = nil) {
+  init(_ verdict: HighAvailability.Assessment, by: String? = nil, age: Duration? = nil) {
     self.init(
       highAvailability: verdict.isHighlyAvailable, canLose: verdict.canLose,
-      quorumHeld: verdict.quorumHeld, healthy: verdict.healthy, by: by, ageMilliseconds: age)
+      quorumHeld: verdict.quorumHeld, healthy: verdict.healthy, by: by,
+      ageMilliseconds: age?.wholeMilliseconds)
   }
 }
 
@@ -171,8 +172,8 @@ struct NodeJSON: Encodable {
     apiserverAddress = row.endpoints.apiserver?.description
     failureDomain = row.failureDomain
     version = row.version
-    ageSeconds = row.age / 1000
-    contactMilliseconds = row.contactAge
+    ageSeconds = row.age.wholeSeconds
+    contactMilliseconds = row.contactAge?.wholeMilliseconds
     index = row.index
     lag = row.lag
     joinIndex = row.joinIndex
@@ -255,8 +256,8 @@ package enum AnswerRenderer {
   }
 
   package static func policy(_ settings: PolicySettings, format: String) throws -> String {
-    let suspectAfter = Age(milliseconds: Int64(settings.suspectAfterMilliseconds ?? 0)).precise
-    let recoverAfter = Age(milliseconds: Int64(settings.recoverAfterMilliseconds ?? 0)).precise
+    let suspectAfter = Age(.milliseconds(settings.suspectAfterMilliseconds ?? 0)).precise
+    let recoverAfter = Age(.milliseconds(settings.recoverAfterMilliseconds ?? 0)).precise
     let spread = settings.spread == false ? "off" : "on"
     let limit = SizeText.of(mebibytes: settings.datastoreLimitMebibytes ?? 0)
     let table = TextTable(

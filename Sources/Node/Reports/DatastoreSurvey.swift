@@ -23,8 +23,8 @@ package struct DatastoreSurvey: Sendable {
 
   /// A node that lacks more entries is far behind.
   static let lagLimit: UInt64 = 1_000
-  /// The milliseconds in which an election ends, and a new leader hears from all nodes.
-  static let electionPeriod: Int64 = 5_000
+  /// The time in which an election ends, and a new leader hears from all nodes.
+  static let electionPeriod = Duration.seconds(5)
 
   /// What the answers mean.
   package var condition: DatastoreCondition {
@@ -178,7 +178,7 @@ package struct DatastoreSurvey: Sendable {
     answer.hangingWriteMilliseconds.map {
       Problem(
         .failed, on: name,
-        "the disk of \(name) hangs: a write has not returned for \(Age(milliseconds: $0))",
+        "the disk of \(name) hangs: a write has not returned for \(Age(.milliseconds($0)))",
         fix: "the datastore goes on once that disk answers. For its errors, run on \(name): dmesg")
     }
   }
@@ -232,8 +232,8 @@ package struct DatastoreSurvey: Sendable {
       return answer?.slowSyncMilliseconds.map {
         Problem(
           .slowDisk, on: name,
-          "the disk of \(name) is slow: a sync takes \(Age(milliseconds: $0)), and writes wait for "
-            + "it", fix: fix)
+          "the disk of \(name) is slow: a sync takes \(Age(.milliseconds($0))), and writes wait "
+            + "for it", fix: fix)
       }
     }
   }
@@ -242,6 +242,6 @@ package struct DatastoreSurvey: Sendable {
 extension DatastoreAnswer {
   /// Whether this node's datastore has just started, or has just lost or got its leader.
   fileprivate var hasNewLeadership: Bool {
-    leadershipMilliseconds.map { $0 < DatastoreSurvey.electionPeriod } ?? false
+    leadershipMilliseconds.map { .milliseconds($0) < DatastoreSurvey.electionPeriod } ?? false
   }
 }

@@ -22,8 +22,8 @@ extension HistoryReader {
       state, now: state.lastTime, observedHealth: nil, basis: .replayed,
       suspicions: log.map { Suspicion.all(state, in: $0) } ?? [:])
     let instant = max(moment ?? state.lastTime, state.lastTime)
-    let hindsight = try history.hindsight(of: state, at: instant)
-    var problems = hindsight.unreachableVoters.map { node, event in
+    let laterEvidence = try history.laterEvidence(of: state, at: instant)
+    var problems = laterEvidence.unreachableVoters.map { node, event in
       NodeProblem(
         name: state.name(of: node), recorded: nil,
         observed: "already out of contact, as recorded at index \(event.index) "
@@ -42,7 +42,7 @@ extension HistoryReader {
     // The header already names the moment.
     let headerStart = text.firstRange(of: "\nas of index ")
     return screen.wrapped(header(state)) + text[..<(headerStart?.lowerBound ?? text.endIndex)]
-      + (hindsight.leaderGap.map { screen.wrapped("\n\($0)\n") } ?? "")
+      + (laterEvidence.leaderGap.map { screen.wrapped("\n\($0)\n") } ?? "")
   }
 }
 
@@ -67,7 +67,7 @@ extension HistoryReader.AgentStatus {
   /// Returns whether the agent was in contact with a leader at that moment.
   fileprivate func hadLeader(at moment: Timestamp, now: Timestamp) -> Bool {
     leader != nil
-      || sinceLeaderMilliseconds.map { now.milliseconds - $0 >= moment.milliseconds } ?? false
+      || sinceLeaderMilliseconds.map { now - .milliseconds($0) >= moment } ?? false
   }
 
   /// Returns the nodes that were out of contact at that moment, according to the agent.
@@ -81,8 +81,8 @@ extension HistoryReader.AgentStatus {
     }
     guard leader != nil else { return [] }
     return nodes.filter { uncounted.contains($0.name) }.compactMap { node in
-      let contactAge = node.contactMilliseconds ?? .max
-      guard now.milliseconds - moment.milliseconds < contactAge else { return nil }
+      let contactAge = Duration.milliseconds(node.contactMilliseconds ?? .max)
+      guard now - moment < contactAge else { return nil }
       return NodeProblem(
         name: node.name, recorded: nil,
         observed: "already out of contact, according to \(agentName)")

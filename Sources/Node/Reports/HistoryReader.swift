@@ -36,7 +36,7 @@ package struct HistoryReader: Sendable {
   /// Opens a history.
   /// - Parameters:
   ///   - directory: the node's data directory.
-  ///   - file: an exported file or a folder with a log; nil for the node's own log.
+  ///   - file: an exported file or a directory with a log; nil for the node's own log.
   ///   - precheck: how to examine the log first. A damaged log then ends before the damage.
   /// - Throws: `Failure`, `HistoryQueryError`; `NotRunning` if there is neither an agent nor a
   ///   log.
@@ -44,21 +44,21 @@ package struct HistoryReader: Sendable {
     _ directory: DataDirectory, file: String? = nil, precheck: LogPrecheck = .none
   ) async throws -> HistoryReader {
     guard let file else { return try await open(directory, precheck: precheck) }
-    let folder = DataDirectory(file)
-    try folder.requireReadable()
-    for path in [folder.path, folder.log] where folder.exists(path + "/identity") {
-      if path == folder.path, folder.exists(folder.nodeFile) { continue }
+    let candidate = DataDirectory(file)
+    try candidate.requireReadable()
+    for path in [candidate.path, candidate.log] where candidate.exists(path + "/identity") {
+      if path == candidate.path, candidate.exists(candidate.nodeFile) { continue }
       if let found = try openDamaged(path, precheck, named: file, nil) { return found }
       let log = try GuardedLogReader.open(path)
       return HistoryReader(
         history: EventHistory(LogSource(log, name: file)), log: log, directory: nil, position: nil)
     }
-    if FileStatus(folder.path)?.kind == .folder {
+    if FileStatus(candidate.path)?.kind == .directory {
       for path in ["/history.muster", "/muster-support/history.muster"]
-      where folder.exists(folder.path + path) {
+      where candidate.exists(candidate.path + path) {
         throw Failure(
           "cannot read \(file): it is a folder made by muster bundle; read its history with "
-            + "--file " + shellQuoted(folder.path + path))
+            + "--file " + shellQuoted(candidate.path + path))
       }
       throw Failure(
         "cannot read \(file): it has no log (files identity and data.mdb), and neither has its "
@@ -172,18 +172,18 @@ package struct HistoryReader: Sendable {
 
   package var now: Timestamp { .now }
 
-  /// Creates a folder with a log that holds all events of an exported file.
+  /// Creates a directory with a log that holds all events of an exported file.
   /// - Returns: the number of events.
-  /// - Throws: `HistoryQueryError` if the file is damaged, `Failure` if the folder cannot be
+  /// - Throws: `HistoryQueryError` if the file is damaged, `Failure` if the directory cannot be
   ///   created.
-  package static func restore(file: String, to folder: String) throws -> UInt64 {
+  package static func restore(file: String, to path: String) throws -> UInt64 {
     let source = try openExport(file)
-    let isThere = FileStatus(folder) != nil
+    let isThere = FileStatus(path) != nil
     do {
-      try EventHistory(source).restore(to: folder)
+      try EventHistory(source).restore(to: path)
     } catch {
-      // Remove the incomplete folder.
-      if !isThere { try? FileManager.default.removeItem(atPath: folder) }
+      // Remove the incomplete directory.
+      if !isThere { try? FileManager.default.removeItem(atPath: path) }
       guard let fault = error as? LogError else { throw error }
       throw Failure(fault)
     }

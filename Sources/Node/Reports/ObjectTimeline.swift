@@ -12,9 +12,9 @@ extension ArchiveReader {
     -> ArchiveReader?
   {
     guard let cluster = try NodeFile.load(directory)?.cluster else { return nil }
-    let folder = "\(directory.objectHistory)/\(cluster)"
-    if let files { return ArchiveReader(folder: folder, Catalog(files)) }
-    return directory.exists(folder) ? try ArchiveReader(folder: folder) : nil
+    let path = "\(directory.objectHistory)/\(cluster)"
+    if let files { return ArchiveReader(directory: path, Catalog(files)) }
+    return directory.exists(path) ? try ArchiveReader(directory: path) : nil
   }
 
   /// Returns the newest changes for the history page, without values and without Secrets.

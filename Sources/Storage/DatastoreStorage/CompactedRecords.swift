@@ -13,7 +13,7 @@ import LMDB
 package struct CompactedRecords: Sendable {
   private let source: RecordStore
   private let target: RecordStore
-  private let folders: RecordDirectories
+  private let directories: RecordDirectories
   private let reserve: Int
   /// The last record of the source at the beginning.
   private let newest: RecordID?
@@ -24,12 +24,12 @@ package struct CompactedRecords: Sendable {
   /// Begins a copy.
   /// - Parameter reserve: The bytes that it leaves free on the disk, for the log and for flushes.
   /// - Throws: `DatastoreFault`, also if the disk has no room for it.
-  package init(of source: RecordStore, in folders: RecordDirectories, reserve: Int = 32 << 20)
+  package init(of source: RecordStore, in directories: RecordDirectories, reserve: Int = 32 << 20)
     throws
   {
-    try Self.requireRoom(try source.size().used + reserve, in: folders)
+    try Self.requireRoom(try source.size().used + reserve, in: directories)
     self.source = source
-    self.folders = folders
+    self.directories = directories
     self.reserve = reserve
     newest = try source.environment.read { transaction in
       try transaction.withCursor(on: source.records) { cursor in
@@ -37,26 +37,26 @@ package struct CompactedRecords: Sendable {
         return cursor.withEntry { name, _ in RecordID(row: name) }
       }
     }
-    try RecordDirectories.create(folders.smaller)
-    target = try RecordStore(directory: folders.smaller)
+    try RecordDirectories.create(directories.smaller)
+    target = try RecordStore(directory: directories.smaller)
   }
 
-  private static func requireRoom(_ bytes: Int, in folders: RecordDirectories) throws {
+  private static func requireRoom(_ bytes: Int, in directories: RecordDirectories) throws {
     var disk = statvfs()
-    guard statvfs(folders.directory, &disk) == 0 else {
-      throw DatastoreFault(system: "measure the disk of", folders.directory)
+    guard statvfs(directories.directory, &disk) == 0 else {
+      throw DatastoreFault(system: "measure the disk of", directories.directory)
     }
     let free = Int(clamping: UInt64(disk.f_bavail) * UInt64(disk.f_frsize))
     guard free < bytes else { return }
     throw DatastoreFault(
-      "the copy needs \(bytes >> 20 + 1) MiB on the disk of \(folders.directory), and only "
+      "the copy needs \(bytes >> 20 + 1) MiB on the disk of \(directories.directory), and only "
         + "\(free >> 20) MiB are free. Make room there", .fullDisk)
   }
 
   /// Copies about so many bytes.
   /// - Returns: Whether the copy is complete. `install` must then come before the next flush.
   package mutating func step(bytes: Int = 8 << 20) throws -> Bool {
-    try Self.requireRoom(reserve, in: folders)
+    try Self.requireRoom(reserve, in: directories)
     var rest: [UInt8]?
     try target.commit(about: bytes) { transaction in
       guard hasKeys else {
@@ -116,7 +116,7 @@ package struct CompactedRecords: Sendable {
   /// Makes the complete copy the current records, as `RecordDirectories.install` does.
   package func install() throws -> RecordStore {
     target.close()
-    return try folders.install(target.directory)
+    return try directories.install(target.directory)
   }
 
   /// Gives the copy up.
@@ -125,7 +125,7 @@ package struct CompactedRecords: Sendable {
 }
 
 extension RecordStore {
-  /// Closes the records and removes their folder. Reads that have begun go on.
+  /// Closes the records and removes their directory. Reads that have begun go on.
   package func remove() throws {
     close()
     try RecordDirectories.remove(directory)

@@ -10,12 +10,12 @@ package enum DatastoreFiles {
   /// - Parameter isWhole: Whether every record is compared with its checksum. Otherwise this only
   ///   makes sure that reading them ends no process: a node checks each record that it reads.
   /// - Throws: `DatastoreFault`, or another error that it can describe.
-  package static func examine(_ folder: String, isWhole: Bool) throws {
-    if try RecordDirectories.names(in: folder).contains("data.mdb") {
-      return try open(folder).verify(isWhole: isWhole)
+  package static func examine(_ directory: String, isWhole: Bool) throws {
+    if try RecordDirectories.names(in: directory).contains("data.mdb") {
+      return try open(directory).verify(isWhole: isWhole)
     }
-    let log = try RequestLog(directory: folder, isReadOnly: true)
-    let records = try open(try RecordDirectories.newest(in: folder))
+    let log = try RequestLog(directory: directory, isReadOnly: true)
+    let records = try open(try RecordDirectories.newest(in: directory))
     try records.verify(isWhole: isWhole)
     let mark = try records.mark()
     guard log.batches > 0, mark.map(log.contains) ?? true else {
@@ -23,12 +23,12 @@ package enum DatastoreFiles {
     }
   }
 
-  private static func open(_ folder: String) throws -> RecordStore {
+  private static func open(_ directory: String) throws -> RecordStore {
     // LMDB would take a file without its first two pages for a new one.
-    guard try SnapshotFile(reading: folder).size >= 8192 else {
-      throw DatastoreFault("\(folder)/data.mdb is cut short")
+    guard try SnapshotFile(reading: directory).size >= 8192 else {
+      throw DatastoreFault("\(directory)/data.mdb is cut short")
     }
-    return try RecordStore(directory: folder, isReadOnly: true)
+    return try RecordStore(directory: directory, isReadOnly: true)
   }
 }
 

@@ -13,7 +13,7 @@ struct LogExtent {
   /// Records this in place of the earlier one. If that fails, the earlier one still holds.
   func store(in directory: String) {
     let path = "\(directory)/\(name)"
-    // If the folder cannot be listed, the extent is created as if it were the first.
+    // If the directory cannot be listed, the extent is created as if it were the first.
     if let earlier = try? LogExtent(in: directory) {
       if earlier.name != name { rename("\(directory)/\(earlier.name)", path) }
     } else {

@@ -1,16 +1,16 @@
 // Where the records are. A snapshot of another node, or a smaller file, replaces them as a whole:
-// it gets a folder of its own, whose new name makes it the current one.
+// it gets a directory of its own, whose new name makes it the current one.
 
 import Glibc
 
-/// The folders of the records in the datastore's folder: `records-1`, `records-2` and so on, of
-/// which the last one counts.
+/// The directories of the records in the datastore's directory: `records-1`, `records-2` and so on,
+/// of which the last one counts.
 package struct RecordDirectories: Sendable {
   package let directory: String
-  /// The folder that was the current one when this value was made.
+  /// The directory that was the current one when this value was made.
   package let current: String
 
-  /// Finds the current folder, or creates the first one. Removes what an earlier start left.
+  /// Finds the current directory, or creates the first one. Removes what an earlier start left.
   package init(in directory: String) throws {
     self.directory = directory
     let names = try Self.names(in: directory)
@@ -26,7 +26,7 @@ package struct RecordDirectories: Sendable {
     if newest == nil { try Self.create(current) }
   }
 
-  /// Returns the current folder without changing anything.
+  /// Returns the current directory without changing anything.
   package static func newest(in directory: String) throws -> String {
     "\(directory)/records-\(newestNumber(try names(in: directory)) ?? 1)"
   }
@@ -40,30 +40,30 @@ package struct RecordDirectories: Sendable {
   var smaller: String { "\(directory)/incoming-smaller" }
   package func outgoing(_ number: UInt64) -> String { "\(directory)/outgoing-\(number)" }
 
-  /// Makes the complete records in a folder the current ones, and opens them. Call this on the
+  /// Makes the complete records in a directory the current ones, and opens them. Call this on the
   /// thread that writes records. Write nothing to the old ones afterwards, also if it fails.
-  package func install(_ folder: String) throws -> RecordStore {
+  package func install(_ source: String) throws -> RecordStore {
     let number = Self.newestNumber(try Self.names(in: directory)) ?? 1
     let next = "\(directory)/records-\(number + 1)"
-    try RequestLog.sync(folder)
-    guard rename(folder, next) == 0 else { throw DatastoreFault(system: "rename", folder) }
+    try RequestLog.sync(source)
+    guard rename(source, next) == 0 else { throw DatastoreFault(system: "rename", source) }
     try RequestLog.sync(directory)
     return try RecordStore(directory: next)
   }
 
-  /// Creates an empty folder.
-  package static func create(_ folder: String) throws {
-    try remove(folder)
-    guard mkdir(folder, 0o700) == 0 else { throw DatastoreFault(system: "create", folder) }
+  /// Creates an empty directory.
+  package static func create(_ directory: String) throws {
+    try remove(directory)
+    guard mkdir(directory, 0o700) == 0 else { throw DatastoreFault(system: "create", directory) }
   }
 
-  /// Removes a folder and the files in it, if it exists.
-  package static func remove(_ folder: String) throws {
-    guard access(folder, F_OK) == 0 else { return }
-    for name in try names(in: folder) where name != "." && name != ".." {
-      unlink("\(folder)/\(name)")
+  /// Removes a directory and the files in it, if it exists.
+  package static func remove(_ directory: String) throws {
+    guard access(directory, F_OK) == 0 else { return }
+    for name in try names(in: directory) where name != "." && name != ".." {
+      unlink("\(directory)/\(name)")
     }
-    guard rmdir(folder) == 0 else { throw DatastoreFault(system: "remove", folder) }
+    guard rmdir(directory) == 0 else { throw DatastoreFault(system: "remove", directory) }
   }
 
   static func names(in directory: String) throws -> [String] {
@@ -88,17 +88,17 @@ package final class SnapshotFile: Sendable {
   private let path: String
   package let size: Int
 
-  /// Opens the records in a folder for reading.
-  package init(reading folder: String) throws {
-    path = folder + "/data.mdb"
+  /// Opens the records in a directory for reading.
+  package init(reading directory: String) throws {
+    path = directory + "/data.mdb"
     descriptor = open(path, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else { throw DatastoreFault(system: "open", path) }
     size = Int(lseek(descriptor, 0, SEEK_END))
   }
 
-  /// Creates the file of records in an empty folder.
-  package init(writing folder: String, size: Int) throws {
-    path = folder + "/data.mdb"
+  /// Creates the file of records in an empty directory.
+  package init(writing directory: String, size: Int) throws {
+    path = directory + "/data.mdb"
     self.size = size
     descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw DatastoreFault(system: "create", path) }

@@ -33,8 +33,8 @@ struct RecordPages: Sendable {
   /// More than any record has.
   private static let maxValueSize = 8 << 20
 
-  init(in folder: String) throws {
-    let file = try SnapshotFile(reading: folder)
+  init(in directory: String) throws {
+    let file = try SnapshotFile(reading: directory)
     self.file = file
     // The second page begins with its number and has LMDB's magic number. Damage spares one.
     pageSize =

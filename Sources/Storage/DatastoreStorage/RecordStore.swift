@@ -34,7 +34,7 @@ package final class RecordStore: DurableRecords, Sendable {
   static let sizeKey = Array("size".utf8)
   static let markKey = Array("log".utf8)
 
-  /// Opens the records in an existing folder, or creates them.
+  /// Opens the records in an existing directory, or creates them.
   /// - Parameter isReadOnly: Only reads, also beside the process that writes.
   package init(directory: String, isReadOnly: Bool = false) throws {
     self.directory = directory
@@ -92,9 +92,9 @@ package final class RecordStore: DurableRecords, Sendable {
     }
   }
 
-  /// Writes a consistent copy without free pages into an empty folder.
-  package func copy(to folder: String, cachingUpTo limit: Int = 256 << 20) throws {
-    try environment.copy(to: folder, cachingUpTo: limit)
+  /// Writes a consistent copy without free pages into an empty directory.
+  package func copy(to destination: String, cachingUpTo limit: Int = 256 << 20) throws {
+    try environment.copy(to: destination, cachingUpTo: limit)
   }
 
   // MARK: DurableRecords

@@ -104,9 +104,11 @@ extension RequestLog {
     return descriptor
   }
 
-  /// Makes the names in a folder durable.
+  /// Makes the names in a directory durable.
   package static func sync(_ directory: String) throws {
-    if let step = FileSystem.syncFolder(directory) { throw DatastoreFault(system: step, directory) }
+    if let step = FileSystem.syncDirectory(directory) {
+      throw DatastoreFault(system: step, directory)
+    }
   }
 }
 

@@ -61,7 +61,7 @@ package final class RequestLog: StableLog, Sendable {
 
   /// Opens the log, or creates it.
   /// - Parameters:
-  ///   - directory: An existing folder.
+  ///   - directory: An existing directory.
   ///   - isReadOnly: Only reads, also beside the process that writes.
   package init(directory: String, fileSize: Int = 8 << 20, isReadOnly: Bool = false) throws {
     self.directory = directory
@@ -185,9 +185,9 @@ package final class RequestLog: StableLog, Sendable {
       }
     }
     if let misplaced { return path(misplaced.number) }
-    // A folder that cannot be listed does not prove that a file was moved.
-    guard let folder = try? RecordDirectories.newest(in: directory) else { return nil }
-    let records = folder + "/data.mdb"
+    // A directory that cannot be listed does not prove that a file was moved.
+    guard let recordsDirectory = try? RecordDirectories.newest(in: directory) else { return nil }
+    let records = recordsDirectory + "/data.mdb"
     return access(records, F_OK) != 0 && errno == ENOENT ? records : nil
   }
 

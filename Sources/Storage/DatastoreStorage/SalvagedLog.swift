@@ -21,7 +21,7 @@ package struct SalvagedLog: StableLog {
   /// Other damage passes for one damaged byte in a batch of this size once in 250 times.
   private static let provenSize = 64 << 10
 
-  /// Reads the files in a datastore's folder, and changes nothing.
+  /// Reads the files in a datastore's directory, and changes nothing.
   package init(directory: String, after index: Index, term: Term) throws {
     base = (index, term)
     let numbers = try RecordDirectories.names(in: directory).compactMap { name in

@@ -22,10 +22,10 @@ package struct SalvagedRecords: DurableRecords {
   /// The time that a lease gets if its row is damaged.
   private static let lostLeaseSeconds: Int64 = 60
 
-  /// Reads all rows of the file in a folder.
+  /// Reads all rows of the file in a directory.
   /// - Throws: `DatastoreFault` if no table can be found.
-  package init(in folder: String) throws {
-    let pages = try RecordPages(in: folder)
+  package init(in directory: String) throws {
+    let pages = try RecordPages(in: directory)
     self.pages = pages
     // The transaction before the last one is as good, since the log has what it lacks.
     func rank(_ catalog: Int) -> (Int, Revision) {
@@ -38,7 +38,7 @@ package struct SalvagedRecords: DurableRecords {
     }
     let (newer, older) = pages.catalogs
     let catalog = rank(older) > rank(newer) ? older : newer
-    guard rank(catalog).0 > 0 else { throw DatastoreFault("\(folder)/data.mdb has no tables") }
+    guard rank(catalog).0 > 0 else { throw DatastoreFault("\(directory)/data.mdb has no tables") }
     readState(in: catalog)
     let (damaged, hasAllRecords) = readRecords(pages.table("records", in: catalog))
     let hasAllKeys = readKeys(pages.table("keys", in: catalog), damaged, hasAllRecords)

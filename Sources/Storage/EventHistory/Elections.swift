@@ -18,18 +18,18 @@ extension EventHistory {
     return (found, start)
   }
 
-  /// Returns the milliseconds between the last event and an election; nil below 10 s. Without a
+  /// Returns the time between the last event and an election; nil below 10 s. Without a
   /// quorum nothing is recorded, so this gap may be the only trace of an outage.
-  static func quietPeriod(from last: Timestamp, to election: Timestamp) -> Int64? {
-    let gap = election.milliseconds - last.milliseconds
-    return gap >= 10_000 ? gap : nil
+  static func quietPeriod(from last: Timestamp, to election: Timestamp) -> Duration? {
+    let gap = election - last
+    return gap >= .seconds(10) ? gap : nil
   }
 
-  /// Returns the last event before an election and the milliseconds between them; nil if there was
+  /// Returns the last event before an election and the time between them; nil if there was
   /// no long gap, or no leader before it.
   func recordingGap(
     before election: RecordedEvent
-  ) throws -> (last: RecordedEvent, time: Int64)? {
+  ) throws -> (last: RecordedEvent, time: Duration)? {
     guard election.index > first else { return nil }
     let last = try event(at: election.index - 1)
     guard
@@ -50,7 +50,7 @@ extension EventHistory {
         election,
         "between \(Why.position(last.index, last.envelope.time)) and index \(election.index) "
           + "(\(election.envelope.time.rfc3339), \(state.name(of: elected.node)) elected) nothing "
-          + "was recorded: for those \(roundedDuration(milliseconds: time)) there may have "
+          + "was recorded: for those \(roundedDuration(time)) there may have "
           + "been no leader"
       )
     }

@@ -39,7 +39,7 @@ struct EventPhraser {
     guard before.leader != nil,
       let gap = EventHistory.quietPeriod(from: before.lastTime, to: after.lastTime)
     else { return "" }
-    return " · the first event after \(Age(milliseconds: gap))"
+    return " · the first event after \(Age(gap))"
   }
 
   func importPhrase(_ event: ClusterImported) -> String {
@@ -165,8 +165,8 @@ extension PolicyChanged {
   package var summary: String {
     let words = [
       voters.map { "voters \($0)" }, standbys.map { "standbys \($0)" },
-      suspectAfter.map { "suspect after \(formattedDuration(milliseconds: $0))" },
-      recoverAfter.map { "recover after \(formattedDuration(milliseconds: $0))" },
+      suspectAfter.map { "suspect after \(formattedDuration(.milliseconds($0)))" },
+      recoverAfter.map { "recover after \(formattedDuration(.milliseconds($0)))" },
       spread.map { $0 ? "spread over domains" : "no spreading over domains" },
       datastoreLimit.map { "datastore limit \(SizeText.of(mebibytes: $0))" },
     ].compactMap { $0 }

@@ -165,7 +165,7 @@ package struct Facts: Hashable, Sendable {
   static func settings(_ policy: Policy) -> [Fact] {
     // The leader's version determines a delay that nobody has set.
     func time(_ milliseconds: UInt32?) -> String {
-      milliseconds.map { formattedDuration(milliseconds: $0) } ?? "default"
+      milliseconds.map { formattedDuration(.milliseconds($0)) } ?? "default"
     }
     let facts: [(String, String)] = [
       ("voters", "\(policy.voters)"), ("standbys", "\(policy.standbys)"),
@@ -267,7 +267,7 @@ extension EventHistory {
   }
 }
 
-extension DepartedNode.How {
+extension DepartedNode.DepartureKind {
   /// `left`, `removed`, `removed by force`, `replaced by …`, `left behind` or `lost in a recovery`.
   package var words: String {
     switch self {

@@ -18,9 +18,9 @@ extension EventHistory {
   /// - Parameters:
   ///   - state: the state after the last event before the moment.
   ///   - moment: the time in question.
-  package func hindsight(of state: Cluster, at moment: Timestamp) throws -> LaterEvidence {
+  package func laterEvidence(of state: Cluster, at moment: Timestamp) throws -> LaterEvidence {
     var found = LaterEvidence()
-    let delay = Int64(state.policy.suspectAfter ?? Self.defaultHealthDelay)
+    let delay = state.policy.suspectDelay
     try forEachEvent(from: state.lastIndex + 1, through: head) { recorded in
       let at = recorded.envelope.time
       if recorded.index == state.lastIndex + 1, moment > state.lastTime, at > moment,
@@ -30,9 +30,9 @@ extension EventHistory {
         found.leaderGap =
           "nothing was recorded between \(Why.position(last.index, last.envelope.time)) and index "
           + "\(recorded.index) (\(at.rfc3339), \(state.name(of: elected.node)) elected): in "
-          + "those \(roundedDuration(milliseconds: time)) there was no leader for a time"
+          + "those \(roundedDuration(time)) there was no leader for a time"
       }
-      guard at.milliseconds - delay <= moment.milliseconds else { return false }
+      guard at - delay <= moment else { return false }
       if case .nodeSuspected(let suspected) = recorded.envelope.event,
         state.healthyVoters.contains(suspected.node)
       {

@@ -10,11 +10,11 @@ package enum Selector: Hashable, Sendable {
   /// That many events before the last one.
   case head(back: UInt64)
   case time(Timestamp)
-  /// That many seconds ago.
-  case ago(seconds: Int64)
-  /// A time of day, in milliseconds after midnight: today's or, if that is in the future,
+  /// That long ago.
+  case ago(Duration)
+  /// A time of day, as the time since midnight: today's or, if that is in the future,
   /// yesterday's.
-  case timeOfDay(milliseconds: Int64)
+  case timeOfDay(Duration)
   /// `id:` and the beginning of a command id.
   case command(String)
   /// `last:` and an event type, or the first part of one.
@@ -50,9 +50,9 @@ package enum Selector: Hashable, Sendable {
         "\"\(text)\" is ambiguous: it does not say in which time zone. Write \(time)Z "
           + "for UTC, or an offset like +02:00 instead of the Z")
     } else if let seconds = Self.ago(text) {
-      self = .ago(seconds: seconds)
+      self = .ago(.seconds(seconds))
     } else if let time = Self.clock(text) {
-      self = .timeOfDay(milliseconds: time)
+      self = .timeOfDay(time)
     } else if Self.clock(text + "Z") != nil {
       guard zone == 0 else {
         throw HistoryQueryError(
@@ -71,12 +71,10 @@ package enum Selector: Hashable, Sendable {
     return UInt64(text) ?? .max
   }
 
-  /// Parses a time of day (`03:12Z`, `3:12:05+02:00`) as milliseconds after midnight in UTC.
-  private static func clock(_ text: String) -> Int64? {
+  /// Parses a time of day (`03:12Z`, `3:12:05+02:00`) as the time since midnight in UTC.
+  private static func clock(_ text: String) -> Duration? {
     let digits = text.dropFirst().first == ":" ? "0" + text : text
-    return Timestamp(rfc3339: "1970-01-02T" + digits).map {
-      $0.milliseconds % Timestamp.millisecondsPerDay
-    }
+    return Timestamp(rfc3339: "1970-01-02T" + digits)?.timeOfDay
   }
 
   /// Formats an offset from UTC, like `+02:00`.
@@ -112,11 +110,10 @@ package enum Selector: Hashable, Sendable {
     switch self {
     case .index, .head, .command, .newest: return nil
     case .time(let time): return time
-    case .ago(let seconds): return now.adding(seconds: -seconds)
-    case .timeOfDay(let milliseconds):
-      let midnight = now.milliseconds - now.milliseconds % Timestamp.millisecondsPerDay
-      let today = Timestamp(milliseconds: midnight + milliseconds)
-      return today <= now ? today : today.adding(seconds: -Timestamp.millisecondsPerDay / 1000)
+    case .ago(let age): return now - age
+    case .timeOfDay(let time):
+      let today = now - now.timeOfDay + time
+      return today <= now ? today : today - .seconds(86_400)
     }
   }
 
@@ -202,8 +199,8 @@ package enum Selector: Hashable, Sendable {
 }
 
 extension Timestamp {
-  /// The milliseconds of a day.
-  fileprivate static let millisecondsPerDay: Int64 = 86_400_000
+  /// The time since midnight in UTC.
+  fileprivate var timeOfDay: Duration { .milliseconds(milliseconds % 86_400_000) }
 
   fileprivate var next: Timestamp {
     Timestamp(milliseconds: milliseconds == .max ? .max : milliseconds + 1)

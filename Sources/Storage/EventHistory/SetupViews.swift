@@ -47,7 +47,8 @@ extension SetupEvent {
     case .rolloutBegun(let plan):
       [
         ("task", .string(plan.task.rawValue)), ("settings", plan.changes.document),
-        ("components", .strings(plan.components.map(\.rawValue))), ("folder", .string(plan.folder)),
+        ("components", .strings(plan.components.map(\.rawValue))),
+        ("folder", .string(plan.directory)),
         ("forced", .bool(plan.isForced)),
       ]
     case .rolloutAdvanced(let position):

@@ -167,7 +167,7 @@ package struct SupportBundle: Sendable {
     put(octal(0, 7), at: 108)
     put(octal(0, 7), at: 116)
     put(octal(Int64(size), 11), at: 124)
-    put(octal(made.milliseconds / 1000, 11), at: 136)
+    put(octal(made.seconds, 11), at: 136)
     put("        0", at: 148)
     put("ustar", at: 257)
     put("00", at: 263)

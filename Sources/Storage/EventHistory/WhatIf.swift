@@ -203,8 +203,8 @@ package struct WhatIf: Sendable {
   }
 
   package var text: String {
-    func line(_ scene: ClusterSummary) -> String {
-      "\(scene.isHighlyAvailable ? "yes" : "no") · \(scene.sentence)"
+    func line(_ summary: ClusterSummary) -> String {
+      "\(summary.isHighlyAvailable ? "yes" : "no") · \(summary.sentence)"
     }
     var text = "what if \(changeText)? (\(basis); nothing is changed)\n"
     text += "  high-availability now:   \(line(before))\n"
@@ -229,20 +229,21 @@ package struct WhatIf: Sendable {
   }
 
   package var document: JSONValue {
-    func scene(_ scene: ClusterSummary) -> JSONValue {
+    func object(_ summary: ClusterSummary) -> JSONValue {
       .object([
-        ("highAvailability", .bool(scene.isHighlyAvailable)), ("canLose", .number(scene.canLose)),
-        ("quorumHeld", .bool(scene.quorumHeld)), ("summary", .string(scene.sentence)),
-        ("voters", .strings(scene.voters)), ("standbys", .strings(scene.standbys)),
-        ("endpoints", .strings(scene.endpoints)),
+        ("highAvailability", .bool(summary.isHighlyAvailable)),
+        ("canLose", .number(summary.canLose)),
+        ("quorumHeld", .bool(summary.quorumHeld)), ("summary", .string(summary.sentence)),
+        ("voters", .strings(summary.voters)), ("standbys", .strings(summary.standbys)),
+        ("endpoints", .strings(summary.endpoints)),
       ])
     }
     let refusals = JSONValue.objects(refusals) {
       [("code", .string($0.code)), ("message", .string($0.message))]
     }
     return .answer([
-      ("supposed", .string(changeText)), ("basis", .string(basis)), ("before", scene(before)),
-      ("meanwhile", meanwhile.map(scene) ?? .null), ("after", scene(after)),
+      ("supposed", .string(changeText)), ("basis", .string(basis)), ("before", object(before)),
+      ("meanwhile", meanwhile.map(object) ?? .null), ("after", object(after)),
       ("steps", .strings(steps)), ("leader", .string(leaderMoves)), ("refusals", refusals),
       ("losesQuorum", .bool(losesQuorum)),
     ])

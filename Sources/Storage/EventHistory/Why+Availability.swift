@@ -117,7 +117,7 @@ extension EventHistory {
       loss,
       "high availability was lost at \(Why.position(loss.index, lost)) and was back at "
         + "\(Why.position(change.index, back)): for "
-        + "\(roundedDuration(milliseconds: back.milliseconds - lost.milliseconds)), as recorded"
+        + "\(roundedDuration(back - lost)), as recorded"
     )
   }
 
@@ -131,23 +131,19 @@ extension EventHistory {
     else { return [] }
     let state = try state(at: loss.index)
     let name = state.name(of: suspected.node)
-    let silence = formattedDuration(
-      milliseconds: state.policy.suspectAfter ?? Self.defaultHealthDelay)
+    let silence = formattedDuration(state.policy.suspectDelay)
     var words =
       "the loss at index \(loss.index) was recorded after \(silence) of silence or more: "
       + "\(name) was out of contact that much earlier"
     if let back, case .nodeRecovered(let recovered) = back.envelope.event {
       let state = try self.state(at: back.index)
-      let delay = state.policy.recoverAfter ?? Self.defaultHealthDelay
+      let delay = state.policy.recoverDelay
       words +=
-        "; its end after \(formattedDuration(milliseconds: delay)) of contact or more: "
+        "; its end after \(formattedDuration(delay)) of contact or more: "
         + "\(state.name(of: recovered.node)) was back that much earlier"
     }
     return [words]
   }
-
-  /// The delay before a node is suspected or recovers, in milliseconds, if the policy sets none.
-  static let defaultHealthDelay = Policy.defaultDelay
 
   /// Describes how often high availability was lost before an event, or at all, and names the
   /// command that lists all losses. Empty if it was never lost. Only the newest events are
@@ -194,7 +190,8 @@ extension EventHistory {
 }
 
 /// Formats a duration in its two largest units: `2 min 26 s`, `3 d 4 h`.
-func roundedDuration(milliseconds: Int64) -> String {
+func roundedDuration(_ duration: Duration) -> String {
+  let milliseconds = duration.wholeMilliseconds
   guard milliseconds >= 1000 else { return "\(max(0, milliseconds)) ms" }
   var rest = milliseconds / 1000
   var parts: [(count: Int64, unit: String)] = []

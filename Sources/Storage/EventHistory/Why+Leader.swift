@@ -3,6 +3,7 @@
 
 import Basics
 import Membership
+import PlainText
 import Projections
 
 extension Why {
@@ -92,7 +93,7 @@ extension EventHistory {
         ))
     }
     if let time = try recordingGap(before: election)?.time {
-      let length = roundedDuration(milliseconds: time)
+      let length = roundedDuration(time)
       reasons.append(
         (
           last.index, "nothing was recorded from here on until the election",
@@ -107,11 +108,11 @@ extension EventHistory {
   fileprivate func suspicion(
     of old: NodeID, after election: RecordedEvent, through state: Cluster
   ) throws -> [Reason] {
-    let start = election.envelope.time.milliseconds
-    let silence = Int64(state.policy.suspectAfter ?? Self.defaultHealthDelay)
+    let start = election.envelope.time
+    let silence = state.policy.suspectDelay
     var found: RecordedEvent?
     try forEachEvent(from: election.index + 1, through: state.lastIndex) { recorded in
-      guard recorded.envelope.time.milliseconds - start < 2 * silence else { return false }
+      guard recorded.envelope.time - start < silence * 2 else { return false }
       if case .nodeSuspected(let suspected) = recorded.envelope.event, suspected.node == old {
         found = recorded
       }
@@ -124,8 +125,8 @@ extension EventHistory {
       (
         found.index, "\(name), which led before, was out of contact",
         "\(name), which led before, was suspected at \(Why.position(found.index, time)), "
-          + "\(roundedDuration(milliseconds: time.milliseconds - start)) after that election, "
-          + "after \(roundedDuration(milliseconds: silence)) of silence or more"
+          + "\(roundedDuration(time - start)) after that election, "
+          + "after \(roundedDuration(silence)) of silence or more"
       )
     ]
   }

@@ -115,7 +115,7 @@ struct LogFiles: Sendable {
 
   /// Makes the names in a directory durable.
   static func syncDirectory(_ path: String) throws(LogError) {
-    if let step = FileSystem.syncFolder(path) { throw .system(step, path) }
+    if let step = FileSystem.syncDirectory(path) { throw .system(step, path) }
   }
 
   /// Durably renames a complete directory to its final name.

@@ -33,9 +33,9 @@ final class LogWriter: Sendable {
   /// The number of commits between two searches for dead readers. LMDB never reuses a page that
   /// one of them might be reading.
   static let commitsBetweenReaderChecks = 256
-  /// After this many milliseconds without a write, LMDB gets the journaled entries and the commit
+  /// After this time without a write, LMDB gets the journaled entries and the commit
   /// index.
-  private static let idleTimeout: Int32 = 20
+  private static let idleTimeout = Duration.milliseconds(20)
 
   private let store: LogStore
   /// Nil if there is no room for a journal. Every write then waits for LMDB.
@@ -158,7 +158,7 @@ final class LogWriter: Sendable {
       let isLagging =
         (progress.isJournaled || progress.tip.hardState != progress.durable)
         && progress.full == nil && shared.failure == nil
-      let isAwake = wake.wait(milliseconds: isLagging ? Self.idleTimeout : -1, takes: 4096)
+      let isAwake = wake.wait(timeout: isLagging ? Self.idleTimeout : nil, takes: 4096)
       let (items, isFinished) = takeItems()
       if items.isEmpty, isLagging, !isAwake || isFinished { commit([], &progress) }
       work(items, &progress)

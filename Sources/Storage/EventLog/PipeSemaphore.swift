@@ -1,3 +1,4 @@
+import Basics
 import Glibc
 
 /// A counting semaphore with a timeout, made of a pipe: one byte per signal. A condition variable
@@ -29,9 +30,10 @@ struct PipeSemaphore: ~Copyable, Sendable {
   }
 
   /// Waits for signals and takes up to `count` of them; returns false if none arrives in time.
-  /// - Parameter milliseconds: the timeout; -1 for none.
+  /// - Parameter timeout: nil to wait without a limit.
   @discardableResult
-  func wait(milliseconds: Int32 = -1, takes count: Int) -> Bool {
+  func wait(timeout: Duration? = nil, takes count: Int) -> Bool {
+    let milliseconds = timeout.map { Int32(clamping: $0.wholeMilliseconds) } ?? -1
     var status = pollfd(fd: reading, events: Int16(POLLIN), revents: 0)
     guard poll(&status, 1, milliseconds) > 0 else { return false }
     var buffer = [UInt8](repeating: 0, count: count)

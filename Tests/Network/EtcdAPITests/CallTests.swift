@@ -91,10 +91,10 @@ extension DatastoreAPI {
         try await client.put("c", lease: 8)
         let watch = try await WatchCall(datastore.socket, .create())
         #expect(try await watch.lines(1) == ["0 created"])
-        datastore.clock.advance(seconds: 1_800)
+        datastore.clock.advance(by: .seconds(1_800))
         try await renew(8, datastore)
         #expect(try await client.list().messages(2).count == 3)
-        datastore.clock.advance(seconds: 1_800)
+        datastore.clock.advance(by: .seconds(1_800))
         #expect(try await watch.lines(2) == ["0 a deleted 5", "0 b deleted 5"])
         #expect(try await client.list().messages(2).map(\.record) == ["c= 4/4/1"])
       }
@@ -121,7 +121,7 @@ extension DatastoreAPI {
           node.value.recordThread.execute { end.wait() }
         }.get()
         try await client.compact(4)
-        datastore.clock.advance(seconds: 11)
+        datastore.clock.advance(by: .seconds(11))
         for value in ["5", "6", "7"] { try await client.put("a", value) }
         #expect(try await client.get("a") == "7")
       }

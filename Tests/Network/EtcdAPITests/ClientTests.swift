@@ -1,3 +1,4 @@
+import Basics
 import Datastore
 import DatastoreCopy
 import DatastoreNode
@@ -19,12 +20,12 @@ extension DatastoreAPI {
         let watch = try await WatchCall(
           service.socket, .create("a", from: 4, withProgress: true), .askForProgress)
         #expect(try await watch.lines(1) == ["0 created"])
-        for seconds in [600.0, 1_200] {
-          try await service.run { $0.tick(at: seconds) }
+        for seconds in [600, 1_200] {
+          try await service.run { $0.tick(at: .zero + .seconds(seconds)) }
           try await client.put("b")
           try await service.run { $0.publishChanges() }
         }
-        try await service.run { $0.tick(at: 1_800) }
+        try await service.run { $0.tick(at: .zero + .seconds(1_800)) }
         #expect(try await watch.lines(2) == ["-1 progress 3", "0 progress 3"])
       }
     }
@@ -95,7 +96,7 @@ extension DatastoreAPI {
           call.send([request.bytes])
           await #expect(throws: needsLeader ? GRPCStatus.noLeader : .timedOut) {
             try await call.ping()
-            datastore.clock.advance(seconds: 8)
+            datastore.clock.advance(by: .seconds(8))
             return try await call.next()
           }
         }
@@ -110,7 +111,7 @@ extension DatastoreAPI {
         try await client.put("a")
         try await datastore.flush()
         let measured = try await datastore.loop.submit { datastore.node.value.measurements }.get()
-        #expect(measured.flushes.counts.contains { $0 > 0 } && measured.flushes.sum > 0)
+        #expect(measured.flushes.counts.contains { $0 > 0 } && measured.flushes.sum > .zero)
       }
     }
 

@@ -27,7 +27,7 @@ final class FailingBackend: EtcdBackend {
   var status: EtcdStatus { real.status }
   var members: [EtcdMember] { real.members }
   var measurements: EtcdMeasurements { real.measurements }
-  var secondsWithoutLeader: Double { real.secondsWithoutLeader }
+  var timeWithoutLeader: Duration { real.timeWithoutLeader }
   var isFull: Bool { real.isFull }
   var isDiskFull: Bool { real.isDiskFull }
   var diskTrouble: String? { real.diskTrouble }

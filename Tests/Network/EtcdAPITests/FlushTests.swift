@@ -1,3 +1,4 @@
+import Basics
 import EtcdTestClient
 import NIOCore
 import Testing
@@ -8,9 +9,9 @@ extension DatastoreAPI {
   @Test("Leases alone wait a minute for their flush, and with any object ten seconds")
   func leasesWait() async throws {
     try await withDatastore { datastore, client in
-      func isOld(after seconds: UInt64) async throws -> Bool {
+      func isOld(after seconds: Int) async throws -> Bool {
         try await datastore.loop.submit { [node = datastore.node] in
-          node.value.isOld(at: node.value.lastFlush + seconds * 1_000_000_000)
+          node.value.isOld(at: node.value.lastFlush + .seconds(seconds))
         }.get()
       }
       try await client.put("/registry/leases/kube-node-lease/n1", "1")

@@ -61,11 +61,11 @@ extension DatastoreAPI {
         for key in ["a", "b", "c"] { try await client.delete(key) }
         try await client.compact(8)
         try await client.call("Maintenance/Defragment")
-        let folder = (datastore.socket as NSString).deletingLastPathComponent
-        let files = try FileManager.default.subpathsOfDirectory(atPath: folder)
+        let directory = (datastore.socket as NSString).deletingLastPathComponent
+        let files = try FileManager.default.subpathsOfDirectory(atPath: directory)
           .filter { $0.hasSuffix("data.mdb") }
         #expect(files == ["records-2/data.mdb"])
-        #expect(try Data(contentsOf: URL(filePath: "\(folder)/\(files[0])")).count < 1_200_000)
+        #expect(try Data(contentsOf: URL(filePath: "\(directory)/\(files[0])")).count < 1_200_000)
         try await client.put("e", "1")
         try await datastore.flush()
         #expect(try await client.get("d")?.utf8.count == 1_000_000)

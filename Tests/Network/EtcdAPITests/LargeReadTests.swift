@@ -51,7 +51,7 @@ extension DatastoreAPI {
           #expect((answer.number(3) == 1) == (listed.count < Self.keys.count))
           if revision == 0 { revision = try answer.revision }
           let newest = try await client.put("k2\(listed.count)")
-          // The same page has more keys now.
+          // The page has more keys now.
           let later = try await page(client, from: from, limit: 1, at: newest)
           #expect(later.number(4) > answer.number(4))
         }

@@ -1,4 +1,5 @@
 import Allocations
+import Basics
 import Datastore
 import DatastoreNode
 import EtcdAPI
@@ -18,10 +19,13 @@ struct DatastoreAPI {}
 /// A clock that tests can move ahead. It is slow, so that a busy machine answers all requests in
 /// time.
 final class TestClock: Sendable {
-  private let ahead = Mutex<UInt64>(0)
+  private let ahead = Mutex(Duration.zero)
 
-  func now() -> UInt64 { NIODeadline.now().uptimeNanoseconds / 10 + ahead.withLock { $0 } }
-  func advance(seconds: UInt64) { ahead.withLock { $0 += seconds * 1_000_000_000 } }
+  func now() -> Instant {
+    Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds / 10) + ahead.withLock { $0 }
+  }
+
+  func advance(by span: Duration) { ahead.withLock { $0 += span } }
 }
 
 /// The parts of a datastore's host that a test may replace.
@@ -35,20 +39,20 @@ struct TestHost: Sendable {
 final class TestDatastore: Sendable {
   let clock = TestClock()
   let node: NIOLoopBound<DatastoreNode>
-  private let folder: String
+  private let directory: String
   private let group: MultiThreadedEventLoopGroup
   var loop: any EventLoop { node.eventLoop }
-  var socket: String { folder + "/socket" }
+  var socket: String { directory + "/socket" }
 
   init(
     host parts: TestHost = TestHost(),
     _ configure: @escaping @Sendable (inout DatastoreOptions) -> Void
   ) async throws {
-    let folder = NSTemporaryDirectory() + "/etcd-api-tests-" + UUID().uuidString
+    let directory = NSTemporaryDirectory() + "/etcd-api-tests-" + UUID().uuidString
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     let loop = group.next()
     let clock = clock
-    try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+    try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     let host = DatastoreHost(
       send: { frames, _ in parts.send(frames) }, failed: { reason, _ in parts.failed(reason) },
       members: { [] },
@@ -57,11 +61,11 @@ final class TestDatastore: Sendable {
       clock: { clock.now() }, logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() })
     node = try await loop.submit {
       let founders = DatastoreRoles(index: 1, voters: [1], learners: [])
-      var options = DatastoreOptions(cluster: 1, node: 1, directory: folder, founders: founders)
+      var options = DatastoreOptions(cluster: 1, node: 1, directory: directory, founders: founders)
       configure(&options)
       return NIOLoopBound(try DatastoreNode(options, host: host, on: loop), eventLoop: loop)
     }.get()
-    self.folder = folder
+    self.directory = directory
     self.group = group
     let node = node
     try await serve(at: socket) { node.value.service }
@@ -86,7 +90,7 @@ final class TestDatastore: Sendable {
     behind backend: @escaping @Sendable (DatastoreNode) -> any EtcdBackend = { $0 }
   ) async throws -> SecondService {
     let loop = loop
-    let path = folder + "/second"
+    let path = directory + "/second"
     let service = try await loop.submit { [node] in
       NIOLoopBound(EtcdService(backend: backend(node.value)), eventLoop: loop)
     }.get()
@@ -106,12 +110,12 @@ final class TestDatastore: Sendable {
   func stop() async {
     try? await loop.flatSubmit { [node] in node.value.close() }.get()
     try? await group.shutdownGracefully()
-    try? FileManager.default.removeItem(atPath: folder)
+    try? FileManager.default.removeItem(atPath: directory)
   }
 
   /// Writes all records to their file, and removes there what a compaction made unreadable.
   func flush() async throws {
-    clock.advance(seconds: 11)
+    clock.advance(by: .seconds(11))
     while try await loop.submit({ [node] in
       try node.value.withStore { $0.unflushedCount }
     }).get() > 0 {

@@ -1,3 +1,4 @@
+import Basics
 import Datastore
 import EtcdAPI
 import EtcdTestClient
@@ -171,7 +172,7 @@ extension DatastoreAPI {
         try await client.put("a")
         watch.send(.askForProgress)
         #expect(try await watch.lines(1) == ["-1 progress 1"])
-        try await service.run { $0.tick(at: 600) }
+        try await service.run { $0.tick(at: .zero + .seconds(600)) }
         #expect(try await watch.lines(1) == ["0 progress 1"])
         try await service.run { $0.publishChanges() }
         watch.send(.askForProgress)
@@ -226,7 +227,7 @@ extension DatastoreAPI {
           datastore.socket, .create("a", withProgress: true), .create("a"))
         #expect(try await watch.lines(2) == ["0 created", "1 created"])
         for revision in 1...3 {
-          datastore.clock.advance(seconds: 600)
+          datastore.clock.advance(by: .seconds(600))
           #expect(try await watch.lines(1) == ["0 progress \(revision)"])
           try await client.put("b")
         }

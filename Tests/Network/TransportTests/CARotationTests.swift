@@ -1,9 +1,10 @@
+import Basics
 import Testing
 import X509
 
 @testable import Certificates
 
-@Suite("Two Kubernetes authorities during a rotation")
+@Suite("Two Kubernetes CAs during a rotation")
 struct CARotationTests {
   private let old: KubernetesCA
   private let new: KubernetesCA
@@ -29,7 +30,7 @@ struct CARotationTests {
   @Test("The previous CA vouches for the new one once that signs", arguments: [false, true])
   func crossCertificate(isDerived: Bool) throws {
     func own(_ root: KubernetesCA) throws -> KubernetesCA {
-      isDerived ? try root.datastoreAuthority() : root
+      isDerived ? try root.datastoreCA() : root
     }
     func chain(_ root: KubernetesCA) throws -> [String] {
       let issued = try own(root).issueServer(addresses: [])
@@ -40,7 +41,7 @@ struct CARotationTests {
     #expect(try chain(trusted) == [names[0]])
     #expect(try chain(signing) == [names[1], names[0]])
     #expect(try chain(signing.parts[0]) == [names[1]])
-    let text = try own(signing).certify("a", names: [], until: 4_000_000_000)
+    let text = try own(signing).certify("a", names: [], until: Timestamp(seconds: 4_000_000_000))
     #expect(CertifiedKey(pem: text)?.isSigned(by: try own(new).certificatePEM) == true)
   }
 

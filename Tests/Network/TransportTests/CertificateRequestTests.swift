@@ -1,5 +1,6 @@
 // Requests are made by openssl, which also checks the certificates.
 
+import Basics
 import Foundation
 import Testing
 
@@ -8,11 +9,11 @@ import Testing
 @Suite("Certificate requests", .enabled(if: hasOpenSSL, "needs openssl"))
 struct CertificateRequestTests {
   private let scratch: Scratch
-  private let authority: KubernetesCA
+  private let ca: KubernetesCA
 
   init() throws {
     scratch = try Scratch()
-    authority = try KubernetesCA.generate()
+    ca = try KubernetesCA.generate()
   }
 
   /// Returns a request made by `openssl req`, with a new key.
@@ -71,7 +72,7 @@ struct CertificateRequestTests {
         + "\n-----END CERTIFICATE REQUEST-----\n"
       #expect(rejection(text) != nil, "cut at \(length)")
     }
-    for text in ["", "x", authority.certificatePEM, authority.privateKeyPEM, "-----BEGIN"] {
+    for text in ["", "x", ca.certificatePEM, ca.privateKeyPEM, "-----BEGIN"] {
       #expect(rejection(text) != nil)
     }
   }
@@ -119,20 +120,21 @@ struct CertificateRequestTests {
       pem: try pem(
         ["rsa:2048"], "-addext", "subjectAltName=DNS:w1,IP:10.9.9.9", "-addext",
         "basicConstraints=critical,CA:TRUE"))
-    let from: Int64 = 1_790_000_000
-    let (certificate, serial) = try authority.sign(
+    let from = Timestamp(seconds: 1_790_000_000)
+    let (certificate, serial) = try ca.sign(
       request, commonName: "system:node:w1", organizations: ["system:nodes"],
       use: .clientAndServer, names: ["w1", "10.0.0.5"], holder: 0x0123_4567_89ab_cdef,
-      random: [1, 2, 3, 4, 5, 6], from: from, seconds: 3650 * 86_400)
-    #expect(certificate.expires == from + 3650 * 86_400)
+      random: [1, 2, 3, 4, 5, 6], from: from, lifetime: .seconds(3650 * 86_400))
+    #expect(certificate.expires == from + .seconds(3650 * 86_400))
     #expect(serial.count == 20)
     let leaf = try scratch.write(certificate.pem, to: "leaf.crt")
-    let root = try scratch.write(authority.certificatePEM, to: "ca.crt")
+    let root = try scratch.write(ca.certificatePEM, to: "ca.crt")
     for purpose in ["sslclient", "sslserver"] {
       let (code, text) = try run(
         "openssl",
         [
-          "verify", "-x509_strict", "-attime", "\(from + 60)", "-purpose", purpose, "-CAfile",
+          "verify", "-x509_strict", "-attime", "\(from.seconds + 60)", "-purpose", purpose,
+          "-CAfile",
           root, leaf,
         ])
       #expect(code == 0, "\(text)")
@@ -146,14 +148,14 @@ struct CertificateRequestTests {
     let der = Array(try #require(Data(base64Encoded: body)))
     #expect(KubernetesCA.nodeID(ofCertificate: der) == 0x0123_4567_89ab_cdef)
     #expect(NodeIdentity.fingerprint(ofCertificate: der) == certificate.fingerprint)
-    let admin = try authority.issueClient(commonName: "a", organizations: [])
+    let admin = try ca.issueClient(commonName: "a", organizations: [])
     let other = admin.certificatePEM.split(separator: "\n").dropFirst().dropLast().joined()
     #expect(
       KubernetesCA.nodeID(
         ofCertificate: Array(try #require(Data(base64Encoded: other)))) == nil)
   }
 
-  @Test("A certificate does not outlive its authority, and a client's is invalid for a server")
+  @Test("A certificate does not outlive its CA, and a client's is invalid for a server")
   func limits() throws {
     let (code, text) = try run(
       "openssl",
@@ -163,12 +165,12 @@ struct CertificateRequestTests {
       ])
     try #require(code == 0, "\(text)")
     let short = try KubernetesCA.load(from: scratch.path)
-    let now = Int64(Date().timeIntervalSince1970)
+    let now = Timestamp(seconds: Int64(Date().timeIntervalSince1970))
     let (certificate, _) = try short.sign(
       try CertificateRequest(pem: try pem(["ec", "-pkeyopt", "ec_paramgen_curve:P-256"])),
       commonName: "system:kube-proxy", organizations: [], use: .client, names: [], holder: 1,
-      random: [0, 0, 0, 0, 0, 0], from: now, seconds: 3650 * 86_400)
-    #expect(certificate.expires < now + 31 * 86_400)
+      random: [0, 0, 0, 0, 0, 0], from: now, lifetime: .seconds(3650 * 86_400))
+    #expect(certificate.expires < now + .seconds(31 * 86_400))
     let leaf = try scratch.write(certificate.pem, to: "leaf.crt")
     let verify = ["verify", "-CAfile", scratch.file("ca.crt"), "-purpose"]
     #expect(try run("openssl", verify + ["sslclient", leaf]).0 == 0)

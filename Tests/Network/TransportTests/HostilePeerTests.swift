@@ -53,9 +53,11 @@ import Testing
   }
 
   /// Returns why a node rejected connections that began with these bytes.
-  private func rejectionReasons(of openings: [[UInt8]], patience: Int) async throws -> [String] {
+  private func rejectionReasons(of openings: [[UInt8]], greetingTimeout: Duration) async throws
+    -> [String]
+  {
     var limits = LinkLimits()
-    limits.greetingMilliseconds = patience
+    limits.greetingTimeout = greetingTimeout
     let node = try LinkNode(1, members, limits: limits)
     let address = try await node.links.listen(on: loopback)
     var recorders: [Recorder<Received>] = []
@@ -82,7 +84,7 @@ import Testing
     // On a busy machine a short greeting timeout would expire first.
     let plain = try await rejectionReasons(
       of: [Array("GET / HTTP/1.1\r\nHost: x\r\n\r\n".utf8), Array("SSH-2.0-x\r\n".utf8)],
-      patience: 60_000)
+      greetingTimeout: .seconds(60))
     #expect(plain == ["notTLS", "notTLS"])
     // Some of these look like the start of a valid message, so the node waits for more.
     var generator = SystemRandomNumberGenerator()
@@ -92,13 +94,15 @@ import Testing
     for size in [1, 5, 100, 5000] {
       openings.append((0..<size).map { _ in UInt8.random(in: 0...255, using: &generator) })
     }
-    #expect(try await rejectionReasons(of: openings, patience: 300).contains("no-greeting"))
+    #expect(
+      try await rejectionReasons(of: openings, greetingTimeout: .milliseconds(300)).contains(
+        "no-greeting"))
   }
 
   @Test("TLS 1.2, and a client without a certificate, are rejected before the greeting")
   func oldOrAnonymous() async throws {
     var limits = LinkLimits()
-    limits.greetingMilliseconds = 60_000
+    limits.greetingTimeout = .seconds(60)
     let node = try LinkNode(1, members, limits: limits)
     let member = try LinkNode(2, members)
     let address = try await node.links.listen(on: loopback)
@@ -135,7 +139,7 @@ import Testing
   func badFrames(label: String, admitted: Bool) async throws {
     var limits = LinkLimits()
     // On a busy machine the greeting timeout would expire first.
-    limits.greetingMilliseconds = 60_000
+    limits.greetingTimeout = .seconds(60)
     let node = try LinkNode(1, members, limits: limits)
     let member = try LinkNode(2, members)
     let address = try await node.links.listen(on: loopback)
@@ -173,7 +177,7 @@ import Testing
   func strangers() async throws {
     var limits = LinkLimits()
     limits.pendingConnections = 3
-    limits.greetingMilliseconds = 60_000
+    limits.greetingTimeout = .seconds(60)
     let node = try LinkNode(1, members, limits: limits)
     let address = try await node.links.listen(on: loopback)
     var silent: [any Channel] = []

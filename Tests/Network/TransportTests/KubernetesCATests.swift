@@ -4,7 +4,7 @@ import Testing
 @testable import Certificates
 
 @Suite struct KubernetesCATests {
-  @Test("an authority is stored and loaded unchanged, and its key file is private")
+  @Test("a CA is stored and loaded unchanged, and its key file is private")
   func roundTrip() throws {
     let scratch = try Scratch()
     let made = try KubernetesCA.generate()
@@ -21,7 +21,7 @@ import Testing
     } throws: { "\($0)".contains("chmod 600") }
   }
 
-  @Test("texts that are not an authority and its key are refused")
+  @Test("texts that are not a CA and its key are refused")
   func mismatches() throws {
     let one = try KubernetesCA.generate()
     let other = try KubernetesCA.generate()
@@ -49,10 +49,10 @@ import Testing
       ["req", "-x509", "-new", "-key", key, "-subj", "/CN=a", "-text", "-out", certificate],
     ]
     for step in steps { try #require(try run("openssl", step).0 == 0) }
-    let authority = try KubernetesCA(
+    let ca = try KubernetesCA(
       certificatePEM: String(contentsOfFile: certificate, encoding: .utf8),
       privateKeyPEM: String(contentsOfFile: key, encoding: .utf8))
-    _ = try authority.issueServer(addresses: [])
+    _ = try ca.issueServer(addresses: [])
   }
 
   @Test("of two certificates in ca.crt the one that matches the key signs, and both are trusted")
@@ -64,10 +64,10 @@ import Testing
       "the next one:\n" + new.certificatePEM + "\n" + old.certificatePEM,
     ] {
       for signer in [old, new] {
-        let authority = try KubernetesCA(
+        let ca = try KubernetesCA(
           certificatePEM: both, privateKeyPEM: signer.privateKeyPEM)
-        #expect(authority.certificatePEM == both)
-        let issued = try authority.issueClient(commonName: "a", organizations: [])
+        #expect(ca.certificatePEM == both)
+        let issued = try ca.issueClient(commonName: "a", organizations: [])
         func der(_ pem: String) throws -> [UInt8] {
           let body = pem.split(separator: "\n").dropFirst().dropLast().joined()
           return Array(try #require(Data(base64Encoded: body)))
@@ -75,7 +75,7 @@ import Testing
         #expect(await signer.hasSigned(clientCertificate: try der(issued.certificatePEM)))
         for other in [old, new] {
           let client = try other.issueClient(commonName: "b", organizations: [])
-          #expect(await authority.hasSigned(clientCertificate: try der(client.certificatePEM)))
+          #expect(await ca.hasSigned(clientCertificate: try der(client.certificatePEM)))
         }
       }
       #expect(throws: IdentityError.self) {
@@ -115,9 +115,9 @@ import Testing
     .enabled(if: hasOpenSSL, "needs openssl"))
   func serverCertificate() throws {
     let scratch = try Scratch()
-    let authority = try KubernetesCA.generate()
-    let issued = try authority.issueServer(addresses: ["10.1.2.3", "fd00::7", "api.example"])
-    let root = try scratch.write(authority.certificatePEM, to: "ca.crt")
+    let ca = try KubernetesCA.generate()
+    let issued = try ca.issueServer(addresses: ["10.1.2.3", "fd00::7", "api.example"])
+    let root = try scratch.write(ca.certificatePEM, to: "ca.crt")
     let leaf = try scratch.write(issued.certificatePEM, to: "leaf.crt")
     func verify(_ arguments: String...) throws -> Bool {
       try run(
@@ -144,9 +144,9 @@ import Testing
     .enabled(if: hasOpenSSL, "needs openssl"))
   func clientCertificate() throws {
     let scratch = try Scratch()
-    let authority = try KubernetesCA.generate()
-    let issued = try authority.issueClient(commonName: "admin", organizations: ["system:masters"])
-    let root = try scratch.write(authority.certificatePEM, to: "ca.crt")
+    let ca = try KubernetesCA.generate()
+    let issued = try ca.issueClient(commonName: "admin", organizations: ["system:masters"])
+    let root = try scratch.write(ca.certificatePEM, to: "ca.crt")
     let leaf = try scratch.write(issued.certificatePEM, to: "leaf.crt")
     let verify = ["verify", "-x509_strict", "-CAfile", root, "-purpose"]
     #expect(try run("openssl", verify + ["sslclient", leaf]).0 == 0)
@@ -157,9 +157,9 @@ import Testing
   }
 
   @Test(
-    "an authority that the operator provides may have an RSA key",
+    "a CA that the operator provides may have an RSA key",
     .enabled(if: hasOpenSSL, "needs openssl"))
-  func foreignAuthority() throws {
+  func foreignCA() throws {
     let scratch = try Scratch()
     let (status, text) = try run(
       "openssl",
@@ -168,8 +168,8 @@ import Testing
         "3650", "-keyout", scratch.file("ca.key"), "-out", scratch.file("ca.crt"),
       ])
     #expect(status == 0, "\(text)")
-    let authority = try KubernetesCA.load(from: scratch.path)
-    let issued = try authority.issueServer(addresses: ["10.1.2.3"])
+    let ca = try KubernetesCA.load(from: scratch.path)
+    let issued = try ca.issueServer(addresses: ["10.1.2.3"])
     let leaf = try scratch.write(issued.certificatePEM, to: "leaf.crt")
     let (verified, reason) = try run(
       "openssl", ["verify", "-CAfile", scratch.file("ca.crt"), "-verify_ip", "10.1.2.3", leaf])

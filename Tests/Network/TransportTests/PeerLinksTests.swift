@@ -29,7 +29,7 @@ final class LinkNode: Sendable {
 
   init(
     _ id: UInt64, _ members: Members, identity: NodeIdentity? = nil,
-    limits: LinkLimits = LinkLimits.patient, group: any EventLoopGroup = loops
+    limits: LinkLimits = LinkLimits.longTimeout, group: any EventLoopGroup = loops
   ) throws {
     self.id = id
     let identity = try identity ?? NodeIdentity.generate()
@@ -254,7 +254,7 @@ func frame(_ text: String, group: UInt8 = 0) -> LinkFrame {
   @Test(
     "frames without a link or room are dropped and reported, and those queued before still arrive")
   func bounds() async throws {
-    var limits = LinkLimits.patient
+    var limits = LinkLimits.longTimeout
     limits.queueFrames = 10
     let one = try LinkNode(1, members, limits: limits)
     let two = try LinkNode(2, members)
@@ -277,7 +277,7 @@ func frame(_ text: String, group: UInt8 = 0) -> LinkFrame {
 
   @Test("only frames that are too large, empty or of a reserved group are dropped and reported")
   func unsendable() async throws {
-    var limits = LinkLimits.patient
+    var limits = LinkLimits.longTimeout
     limits.frameBytes = 500
     let one = try LinkNode(1, members, limits: limits)
     let two = try LinkNode(2, members, limits: limits)
@@ -337,9 +337,9 @@ func frame(_ text: String, group: UInt8 = 0) -> LinkFrame {
 
 extension LinkLimits {
   /// Limits that a busy machine can keep.
-  static var patient: LinkLimits {
+  static var longTimeout: LinkLimits {
     var limits = LinkLimits()
-    limits.greetingMilliseconds = 60_000
+    limits.greetingTimeout = .seconds(60)
     return limits
   }
 }

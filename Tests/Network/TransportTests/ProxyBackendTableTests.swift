@@ -1,3 +1,4 @@
+import Basics
 import NIOCore
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 
 @Suite struct ProxyBackendTableTests {
   private let names = (1...3).map { HostPort("10.0.0.\($0)", 16443) }
-  private let second: UInt64 = 1_000_000_000
+  private let second = Duration.seconds(1)
 
   private func table() -> (table: BackendTable, ids: [BackendTable.ID]) {
     var table = BackendTable(seed: 7)
@@ -30,10 +31,10 @@ import Testing
       Set((0..<60).map { _ in table.take(except: tried)?.id })
     }
     #expect(chosen() == Set(ids))
-    table.checked(ids[1], failure: nil, began: 1, at: 2)
+    table.checked(ids[1], failure: nil, began: Instant(nanoseconds: 1), at: Instant(nanoseconds: 2))
     #expect(chosen() == [ids[1]])
     #expect(chosen(except: [ids[1]]) == [ids[0], ids[2]])
-    _ = table.failed(ids[1], why: "is dead", byCheck: false, at: 3)
+    _ = table.failed(ids[1], why: "is dead", byCheck: false, at: Instant(nanoseconds: 3))
     #expect(chosen() == [ids[0], ids[2]])
   }
 
@@ -41,8 +42,8 @@ import Testing
   func order() {
     var (table, ids) = table()
     for id in ids.dropFirst() {
-      let first = table.failed(id, why: "is dead", byCheck: false, at: 0)
-      let second = table.failed(id, why: "is dead", byCheck: false, at: 1)
+      let first = table.failed(id, why: "is dead", byCheck: false, at: .zero)
+      let second = table.failed(id, why: "is dead", byCheck: false, at: Instant(nanoseconds: 1))
       #expect(first && !second, "only the first failure is a change")
     }
     for _ in 0..<20 {
@@ -60,17 +61,17 @@ import Testing
   func penalty() {
     var (table, ids) = table()
     let id = ids[0]
-    var now: UInt64 = 100 * second
-    var waits: [UInt64] = []
+    var now = Instant.zero + .seconds(100)
+    var waits: [Duration] = []
     for _ in 0..<6 {
       _ = table.failed(id, why: "is dead", byCheck: true, at: now)
-      var wait: UInt64 = 0
+      var wait = Duration.zero
       while !table.answered(id, byCheck: true, at: now + wait) { wait += second / 2 }
       waits.append(wait)
       now += wait + second
     }
-    #expect(waits == [0, 1, 2, 4, 8, 8].map { $0 * second })
-    now += 60 * second
+    #expect(waits == [0, 1, 2, 4, 8, 8].map { Duration.seconds($0) })
+    now += .seconds(60)
     _ = table.failed(id, why: "is dead", byCheck: true, at: now)
     let isBack = table.answered(id, byCheck: true, at: now)
     #expect(isBack, "after a long healthy time there is no penalty")
@@ -80,7 +81,7 @@ import Testing
     "a new list keeps the state of servers that stay, and drops removed ones without connections")
   func list() {
     var (table, ids) = table()
-    _ = table.failed(ids[0], why: "is dead", byCheck: false, at: 0)
+    _ = table.failed(ids[0], why: "is dead", byCheck: false, at: .zero)
     let taken = table.take(except: [ids[2], ids[0]])
     let other = HostPort("10.0.0.9", 1)
     let change = table.setList([names[0], other, other])

@@ -1,5 +1,6 @@
 // Clients leave a server that cannot serve, but only for one that can.
 
+import Basics
 import NIOCore
 import NIOPosix
 import NIOSSL
@@ -11,25 +12,24 @@ import Testing
 @testable import Transport
 
 @Suite struct ProxyOutageTests {
-  private let second: UInt64 = 1_000_000_000
   private var table = BackendTable(seed: 7)
   private let ids: [BackendTable.ID]
 
   init() { ids = table.setList((1...3).map { HostPort("10.0.0.\($0)", 6443) }).added }
 
   /// Records a check that takes a second.
-  private mutating func check(_ server: Int, _ failure: BackendOutage.Kind?, at start: UInt64) {
+  private mutating func check(_ server: Int, _ failure: BackendOutage.Kind?, at start: Int) {
     let id = ids[server]
-    let end = (start + 1) * second
-    table.checked(id, failure: failure, began: start * second, at: end)
+    let end = Instant.zero + .seconds(start + 1)
+    table.checked(id, failure: failure, began: .zero + .seconds(start), at: end)
     _ =
       failure == nil
       ? table.answered(id, byCheck: true, at: end)
       : table.failed(id, why: "", byCheck: true, at: end)
   }
 
-  private func replaceable(at time: UInt64) -> [BackendTable.ID] {
-    table.replaceable(at: time * second, settling: second).map(\.backend.id)
+  private func replaceable(at time: Int) -> [BackendTable.ID] {
+    table.replaceable(at: .zero + .seconds(time), settling: .seconds(1)).map(\.backend.id)
   }
 
   @Test("A server is given up only once another has passed a check that began after its failure")
@@ -56,7 +56,7 @@ import Testing
   @Test("Greeting a client does not make an unready server healthy")
   mutating func greeting() {
     check(0, .unready, at: 10)
-    let isBack = table.answered(ids[0], byCheck: false, at: 12 * second)
+    let isBack = table.answered(ids[0], byCheck: false, at: .zero + .seconds(12))
     #expect(!isBack && table[ids[0]]?.failure != nil)
   }
 
@@ -70,7 +70,7 @@ import Testing
     check(1, .closed, at: 21)
     check(1, .unready, at: 22)
     #expect(ids.prefix(2).allSatisfy { table[$0]?.outage?.holdsOldClients == false })
-    #expect(table[ids[0]]?.outage?.since == 21 * second)
+    #expect(table[ids[0]]?.outage?.since == Instant.zero + .seconds(21))
   }
 }
 

@@ -31,7 +31,7 @@ private final class SplitNode: Sendable {
       texts.record(String(decoding: payload, as: UTF8.self))
     }
     links = try SplitLinks(
-      identity: identity, loop: loop, sideLoop: sideLoop, limits: .patient,
+      identity: identity, loop: loop, sideLoop: sideLoop, limits: .longTimeout,
       random: SystemRandomNumberGenerator(), greeting: { [1] },
       admit: { key, _ in members.admit(key) },
       onEvent: { event in
@@ -129,7 +129,7 @@ private final class SplitNode: Sendable {
     members.keys.withLock { $0[identity.keyDigest] = 2 }
     let events = Recorder<LinkEvent>()
     let side = try PeerLinks(
-      identity: identity, group: loops, role: .side, limits: .patient,
+      identity: identity, group: loops, role: .side, limits: .longTimeout,
       random: SystemRandomNumberGenerator(), greeting: { [0] }, admit: { _, _ in .accept(peer: 1) },
       onEvent: { events.record($0) })
     side.setPeers([PeerTarget(id: 1, address: address, keyDigest: node.identity.keyDigest)])

@@ -14,7 +14,7 @@ struct DurationTextTests {
       ("36500d", 3_153_600_000), ("1y", 31_536_000), ("2w1d", 1_296_000),
     ] as [(String, Int64)])
   func accepted(_ text: String, _ seconds: Int64) throws {
-    #expect(try DurationText.seconds(text) == seconds)
+    #expect(try DurationText.parse(text) == .seconds(seconds))
   }
 
   @Test(
@@ -28,7 +28,7 @@ struct DurationTextTests {
     ])
   func refused(_ text: String) {
     #expect {
-      try DurationText.seconds(text, allowingZero: true)
+      try DurationText.parse(text, allowingZero: true)
     } throws: { error in
       guard let failure = error as? Failure else { return false }
       return failure.exitCode == .usage && failure.message.contains("1h30m")
@@ -37,7 +37,7 @@ struct DurationTextTests {
 
   @Test("Zero is refused unless it is allowed")
   func zero() throws {
-    #expect(throws: Failure.self) { try DurationText.seconds("0") }
-    #expect(try DurationText.seconds("0s", allowingZero: true) == 0)
+    #expect(throws: Failure.self) { try DurationText.parse("0") }
+    #expect(try DurationText.parse("0s", allowingZero: true) == .zero)
   }
 }

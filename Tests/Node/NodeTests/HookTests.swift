@@ -21,7 +21,7 @@ struct ScratchDataDirectory {
 
   func remove() { try? files.removeItem(atPath: directory.path) }
 
-  func createFolder(_ path: String, mode: Int = 0o700) throws {
+  func createDirectory(_ path: String, mode: Int = 0o700) throws {
     try files.createDirectory(
       atPath: directory.path + "/" + path, withIntermediateDirectories: true,
       attributes: [.posixPermissions: 0o700])
@@ -29,7 +29,7 @@ struct ScratchDataDirectory {
   }
 
   func write(_ text: String, _ path: String, mode: Int = 0o600) throws {
-    try createFolder((path as NSString).deletingLastPathComponent)
+    try createDirectory((path as NSString).deletingLastPathComponent)
     try text.write(toFile: directory.path + "/" + path, atomically: true, encoding: .utf8)
     try chmod(path, mode)
   }
@@ -49,7 +49,7 @@ struct ScratchDataDirectory {
 
   /// Runs a shell script as a hook.
   func run(
-    _ text: String, input: String = "", limit: UInt64 = 120_000_000_000,
+    _ text: String, input: String = "", limit: Duration = .seconds(120),
     began: @escaping @Sendable (Int32) -> Void = { _ in },
     mustStop: @escaping @Sendable () -> Bool = { false }
   ) async throws -> HookProcess.HookResult {
@@ -105,7 +105,7 @@ struct HookProcessTests {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
     let outcome = try await scratch.run(
-      "trap '' TERM; sleep 600 & echo $!; wait; sleep 600", limit: 3_000_000_000)
+      "trap '' TERM; sleep 600 & echo $!; wait; sleep 600", limit: .seconds(3))
     #expect(outcome.end == .timedOut)
     let child = try #require(Int32(text(outcome).split(separator: "\n").first ?? ""))
     try await eventually { kill(child, 0) != 0 || isZombie(child) }
@@ -150,7 +150,7 @@ struct HookProcessTests {
   func endless() async throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
-    let outcome = try await scratch.run("exec yes", limit: 2_000_000_000)
+    let outcome = try await scratch.run("exec yes", limit: .seconds(2))
     #expect(outcome.end == .timedOut)
     #expect(outcome.output.count == HookProcess.outputLimit)
   }
@@ -161,7 +161,7 @@ struct HookProcessTests {
     defer { scratch.remove() }
     try scratch.addHook("run", "true")
     let hook = HookProcess(
-      program: scratch.directory.hooks + "/run", environment: [], input: [], limit: 120_000_000_000)
+      program: scratch.directory.hooks + "/run", environment: [], input: [], limit: .seconds(120))
     let writer = open(scratch.directory.hooks + "/run", O_WRONLY | O_CLOEXEC)
     let start = ContinuousClock.now
     let refused = await hook.run(onStart: { _ in }, mustStop: { false })
@@ -179,7 +179,8 @@ struct HookProcessTests {
     try scratch.write("no first line", "hooks.d/text", mode: 0o700)
     func end(_ name: String) async -> HookProcess.Termination {
       await HookProcess(
-        program: scratch.directory.hooks + "/" + name, environment: [], input: [], limit: 1 << 40
+        program: scratch.directory.hooks + "/" + name, environment: [], input: [],
+        limit: .seconds(1100)
       ).run(onStart: { _ in }, mustStop: { false }).end
     }
     #expect(await end("nothing") == .vanished)
@@ -196,7 +197,7 @@ struct HookProcessTests {
     defer { scratch.remove() }
     let child = Mutex<HookChild?>(nil)
     async let outcome = scratch.run(
-      "sleep 600", limit: 1 << 40, began: { pid in child.withLock { $0 = HookChild(pid) } })
+      "sleep 600", limit: .seconds(1100), began: { pid in child.withLock { $0 = HookChild(pid) } })
     try await eventually { child.withLock { $0 } != nil }
     var other = try #require(child.withLock { $0 })
     let own = other
@@ -213,7 +214,7 @@ struct HookProcessTests {
   }
 }
 
-@Suite("The folder of hooks")
+@Suite("The directory of hooks")
 struct HookDirectoryTests {
   @Test("Programs run in the order of their names; disabled and hidden files do not run")
   func order() throws {
@@ -221,18 +222,19 @@ struct HookDirectoryTests {
     defer { scratch.remove() }
     for name in ["9-z", "10-b", "B", "a.sh", ".hidden", "copy~"] { try scratch.addHook(name, "") }
     try scratch.addHook("README", "", mode: 0o600)
-    try scratch.createFolder("hooks.d/folder")
+    try scratch.createDirectory("hooks.d/folder")
     try scratch.write("#!/bin/sh\n", "elsewhere", mode: 0o700)
     try scratch.link("hooks.d/5-link", to: scratch.directory.path + "/elsewhere")
     try scratch.link("hooks.d/6-nowhere", to: "/nowhere")
-    let folder = HookDirectory(scratch.directory)
-    #expect(folder.refusal == nil)
-    #expect(folder.programs.map(\.name) == ["10-b", "5-link", "9-z", "B", "a.sh"])
-    #expect(folder.programs.allSatisfy { $0.refusal == nil })
-    #expect(folder.disabled == ["README"])
+    let hooks = HookDirectory(scratch.directory)
+    #expect(hooks.refusal == nil)
+    #expect(hooks.programs.map(\.name) == ["10-b", "5-link", "9-z", "B", "a.sh"])
+    #expect(hooks.programs.allSatisfy { $0.refusal == nil })
+    #expect(hooks.disabled == ["README"])
   }
 
-  @Test("A program, the target of a link or the folder is refused if other users can write to it")
+  @Test(
+    "A program, the target of a link or the directory is refused if other users can write to it")
   func writable() throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
@@ -259,13 +261,13 @@ struct HookDirectoryTests {
     #expect(programs[0].refusal?.contains("belongs to uid 65534") == true)
   }
 
-  @Test("Without the folder there are no hooks, and a link in its place is refused")
+  @Test("Without the directory there are no hooks, and a link in its place is refused")
   func links() throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
     #expect(HookDirectory(scratch.directory).programs.isEmpty)
     #expect(HookDirectory(scratch.directory).refusal == nil)
-    try scratch.createFolder("other")
+    try scratch.createDirectory("other")
     try scratch.link("hooks.d", to: scratch.directory.path + "/other")
     #expect(HookDirectory(scratch.directory).refusal?.contains("not a folder") == true)
   }
@@ -282,7 +284,7 @@ struct HookLedgerTests {
   func kept() throws {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
-    try scratch.createFolder("hooks.d")
+    try scratch.createDirectory("hooks.d")
     var ledger = HookLedger(cluster: "a", handled: 7)
     ledger.add(trigger(.left, "b", 5))
     ledger.child = HookChild(getpid())
@@ -297,7 +299,7 @@ struct HookLedgerTests {
     let scratch = try ScratchDataDirectory()
     defer { scratch.remove() }
     let directory = scratch.directory
-    try scratch.createFolder("hooks.d")
+    try scratch.createDirectory("hooks.d")
     try scratch.write("{", "hooks.json")
     #expect(throws: Failure.self) { try HookLedger.startCluster("a", after: 0, directory) }
     #expect(throws: Failure.self) { try HookLedger.changeRole(after: 0, directory) }
@@ -311,7 +313,7 @@ struct HookLedgerTests {
     // Without hooks there is no file.
     try HookLedger.startCluster("a", after: 0, scratch.directory)
     #expect(try HookLedger.load(scratch.directory) == nil)
-    try scratch.createFolder("hooks.d")
+    try scratch.createDirectory("hooks.d")
     try HookLedger.startCluster("a", after: 0, scratch.directory)
     var ledger = try #require(try HookLedger.load(scratch.directory))
     ledger.handled = 9
@@ -342,8 +344,9 @@ struct HookLedgerTests {
 
   @Test("The delay between attempts doubles, up to five minutes")
   func pauses() {
-    #expect([1, 2, 3, 4].map { HookFailure.retryDelay(after: $0) } == [1, 2, 4, 8])
-    #expect(HookFailure.retryDelay(after: 100) == 300)
-    #expect(HookFailure.retryDelay(after: 0) == 1)
+    #expect(
+      [1, 2, 3, 4].map { HookFailure.retryDelay(after: $0) } == [1, 2, 4, 8].map { .seconds($0) })
+    #expect(HookFailure.retryDelay(after: 100) == .seconds(300))
+    #expect(HookFailure.retryDelay(after: 0) == .seconds(1))
   }
 }

@@ -34,7 +34,7 @@ struct JoinBundleTests {
     }
   }
 
-  @Test("Files and folders arrive unchanged, and replace those of an earlier join")
+  @Test("Files and directories arrive unchanged, and replace those of an earlier join")
   func roundTrip() throws {
     let scratch = try scratchWithBundle(["pki/ca.crt": "certificate", "token": "secret\0\u{ff}"])
     defer { scratch.remove() }
@@ -88,7 +88,7 @@ struct JoinBundleTests {
     #expect(refusal(scratch)?.contains("1024 KiB") == true)
   }
 
-  @Test("Symbolic links are refused by name: to a file, to a folder, and for the whole bundle")
+  @Test("Symbolic links are refused by name: to a file, to a directory, and for the whole bundle")
   func links() throws {
     let scratch = try scratchWithBundle(["a": ""])
     defer { scratch.remove() }
@@ -152,7 +152,7 @@ struct JoinBundleTests {
   }
 
   @Test(
-    "A received path that leads out of the folder, or is invalid, is refused",
+    "A received path that leads out of the directory, or is invalid, is refused",
     arguments: [
       "../a", "a/../../b", "/etc/passwd", "", "a//b", "./a", "a/.", "a\0b", "a\nb",
       "1/2/3/4/5/6/7/8/9", String(repeating: "x", count: 513),

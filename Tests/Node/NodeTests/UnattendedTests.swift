@@ -39,13 +39,13 @@ import Testing
   func notice() throws {
     let directory = DataDirectory("/tmp/muster-notice-\(Random.number())")
     defer { try? directory.removeTree(directory.path) }
-    let own = try KubernetesFiles(directory).authority()
-    let other = try KubernetesFiles(DataDirectory(directory.path + "/other")).authority()
+    let own = try KubernetesFiles(directory).ca()
+    let other = try KubernetesFiles(DataDirectory(directory.path + "/other")).ca()
     let key = Digest(secret: "n2")
     let server = EndpointsAnswer.ListedServer(
       node: "2", name: "n2", cluster: "n2:25000", key: key.description)
     let list = EndpointsAnswer(cluster: "c", incarnation: 1, index: 9, servers: [server])
-    let notice = try ServerNotice(list, from: key, authority: own)
+    let notice = try ServerNotice(list, from: key, ca: own)
     #expect(notice.isProven(for: key, by: own.certificatePEM))
     #expect(!notice.isProven(for: key, by: other.certificatePEM))
     #expect(!notice.isProven(for: Digest(secret: "n3"), by: own.certificatePEM))

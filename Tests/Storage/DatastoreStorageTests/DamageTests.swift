@@ -7,13 +7,13 @@ import Testing
 /// Damaged and missing files of a node's datastore.
 @Suite struct DamageTests {
   /// A stopped node's datastore.
-  private let folder: TemporaryFolder
+  private let directory: TemporaryDirectory
 
   init() throws {
-    folder = try TemporaryFolder()
-    let log = try RequestLog(directory: folder.path, fileSize: 64 << 10)
-    let folders = try RecordDirectories(in: folder.path)
-    let records = try RecordStore(directory: folders.current)
+    directory = try TemporaryDirectory()
+    let log = try RequestLog(directory: directory.path, fileSize: 64 << 10)
+    let directories = try RecordDirectories(in: directory.path)
+    let records = try RecordStore(directory: directories.current)
     var store = try Store(disk: records)
     for index in 1...60 as ClosedRange<Index> {
       try log.append(entries(index...index, size: 3000), HardState(term: 1, vote: 1, commit: index))
@@ -50,8 +50,8 @@ import Testing
     return contents
   }
 
-  private static func contents(of folder: String) throws -> [Record] {
-    let records = try RecordStore(directory: try RecordDirectories.newest(in: folder))
+  private static func contents(of directory: String) throws -> [Record] {
+    let records = try RecordStore(directory: try RecordDirectories.newest(in: directory))
     let summary = try records.restored()?.summary ?? Store.Summary()
     return try contents(try Store(disk: records, summary: summary))
   }
@@ -64,11 +64,11 @@ import Testing
 
   /// Examines the files in another process, and then reads them as a node does. The process may
   /// only fail if damage was neither found nor harmless.
-  private static func examine(_ folder: String, isWhole: Bool) throws {
+  private static func examine(_ directory: String, isWhole: Bool) throws {
     let signals = [SIGSEGV, SIGBUS, SIGABRT]
     for number in signals { signal(number) { _ in _exit(0) } }
     do {
-      try DatastoreFiles.examine(folder, isWhole: isWhole)
+      try DatastoreFiles.examine(directory, isWhole: isWhole)
     } catch {
       precondition(DatastoreFault(describing: error).cause == .damage, "\(error)")
       return
@@ -77,7 +77,7 @@ import Testing
     for number in signals { signal(number, SIG_DFL) }
     var found: [Record]?
     do {
-      found = try contents(of: folder)
+      found = try contents(of: directory)
     } catch {
       precondition(!isWhole, "\(error)")
     }
@@ -85,12 +85,12 @@ import Testing
     precondition(found == nil || found == expected)
   }
 
-  private var data: String { folder.path + "/records-1/data.mdb" }
+  private var data: String { directory.path + "/records-1/data.mdb" }
 
   @Test("Intact files pass, and have everything")
   func intact() throws {
-    for isWhole in [false, true] { try DatastoreFiles.examine(folder.path, isWhole: isWhole) }
-    let found = try Self.contents(of: folder.path)
+    for isWhole in [false, true] { try DatastoreFiles.examine(directory.path, isWhole: isWhole) }
+    let found = try Self.contents(of: directory.path)
     #expect(try !found.isEmpty && found == Self.expectedContents())
   }
 
@@ -101,9 +101,9 @@ import Testing
     let size = try FileManager.default.attributesOfItem(atPath: data)[.size] as? Int ?? 0
     let page = Int(random.next() % UInt64(size / 4096))
     // Half of the flips hit the start of a page, which lists its contents.
-    try folder.flip(data, at: page * 4096 + Int(random.next() % (seed % 2 == 0 ? 100 : 4096)))
+    try directory.flip(data, at: page * 4096 + Int(random.next() % (seed % 2 == 0 ? 100 : 4096)))
     await #expect(processExitsWith: .success) {
-      [path = folder.path as String, isWhole = (seed % 3 > 0) as Bool] in
+      [path = directory.path as String, isWhole = (seed % 3 > 0) as Bool] in
       try DamageTests.examine(path, isWhole: isWhole)
     }
   }
@@ -111,60 +111,60 @@ import Testing
   @Test("Truncated records are found", arguments: [0, 1, 2, 5, 20])
   func truncatedRecords(pages: Int) async throws {
     truncate(data, off_t(pages * 4096))
-    await #expect(processExitsWith: .success) { [path = folder.path as String] in
+    await #expect(processExitsWith: .success) { [path = directory.path as String] in
       try DamageTests.examine(path, isWhole: false)
     }
   }
 
   @Test("A flipped bit in the log is found, or after its end")
   func flippedLog() throws {
-    let files = try folder.logFiles
+    let files = try directory.logFiles
     try #require(files.count > 2)
     var random = SplitMix64(seed: 1)
     for _ in 0..<60 {
       let file = files[Int(random.next() % UInt64(files.count))]
       let place = Int(random.next() % 65536)
-      try folder.flip(file, at: place)
+      try directory.flip(file, at: place)
       do {
-        try DatastoreFiles.examine(folder.path, isWhole: false)
-        let log = try RequestLog(directory: folder.path, isReadOnly: true)
+        try DatastoreFiles.examine(directory.path, isWhole: false)
+        let log = try RequestLog(directory: directory.path, isReadOnly: true)
         #expect(log.allEntries == entries(log.firstIndex...60, size: 3000))
       } catch {
         #expect(DatastoreFault(describing: error).cause == .damage)
       }
-      try folder.flip(file, at: place)
+      try directory.flip(file, at: place)
     }
   }
 
   @Test("A missing or truncated file is found")
   func missing() throws {
-    let files = try folder.logFiles
+    let files = try directory.logFiles
     let last = try #require(files.last)
-    for path in [data, folder.path + "/records-1", last, files[0]] {
-      try FileManager.default.moveItem(atPath: path, toPath: folder.path + "/kept")
+    for path in [data, directory.path + "/records-1", last, files[0]] {
+      try FileManager.default.moveItem(atPath: path, toPath: directory.path + "/kept")
       // The oldest entries have been applied, so a log without them is whole.
       if path != files[0] {
         let error = #expect(throws: (any Error).self, "\(path)") {
-          try DatastoreFiles.examine(folder.path, isWhole: false)
+          try DatastoreFiles.examine(directory.path, isWhole: false)
         }
         #expect(error.map { DatastoreFault(describing: $0).cause } == .damage)
       }
       try? FileManager.default.removeItem(atPath: path)
-      try FileManager.default.moveItem(atPath: folder.path + "/kept", toPath: path)
+      try FileManager.default.moveItem(atPath: directory.path + "/kept", toPath: path)
     }
     truncate(last, 4096)
     #expect(throws: DatastoreFault.self) {
-      try DatastoreFiles.examine(folder.path, isWhole: false)
+      try DatastoreFiles.examine(directory.path, isWhole: false)
     }
   }
 
   @Test("An entry that is damaged while the log is open is not read")
   func openLog() throws {
-    let log = try RequestLog(directory: folder.path, isReadOnly: true)
+    let log = try RequestLog(directory: directory.path, isReadOnly: true)
     let first = log.firstIndex
-    let file = try #require(try folder.logFiles.first)
+    let file = try #require(try directory.logFiles.first)
     // The first batch has 76 bytes before its only entry.
-    try folder.flip(file, at: 76 + 1000)
+    try directory.flip(file, at: 76 + 1000)
     #expect(log.entries(from: first, to: .max, maxBytes: .max) == nil)
     #expect(log.entries(from: first + 1, to: .max, maxBytes: 0)?.count == 1)
   }

@@ -6,11 +6,11 @@ import Testing
   var records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let folder: TemporaryFolder
+  let directory: TemporaryDirectory
 
   init() throws {
-    folder = try TemporaryFolder()
-    records = try RecordStore(directory: folder.path)
+    directory = try TemporaryDirectory()
+    records = try RecordStore(directory: directory.path)
     store = try Store(disk: records)
   }
 
@@ -116,7 +116,7 @@ import Testing
       }
       #expect((count, sum) == (744, 744 * 7))
       records.close()
-      records = try RecordStore(directory: folder.path)
+      records = try RecordStore(directory: directory.path)
       store = try Store(disk: records, summary: try #require(try records.restored()).summary)
     }
     #expect(steps > 3)
@@ -146,7 +146,7 @@ import Testing
     try put([9])
 
     records.close()
-    records = try RecordStore(directory: folder.path)
+    records = try RecordStore(directory: directory.path)
     let restored = try #require(try records.restored())
     #expect(restored.position == [1, 2, 3])
     #expect(restored.summary.leases == [2: .init(seconds: 20, renewals: 1), 3: .init(seconds: 30)])
@@ -193,7 +193,7 @@ import Testing
   mutating func copied(cacheLimit: Int) throws {
     for key in Self.longKeys { try put(key, [1]) }
     try flush()
-    let other = try TemporaryFolder()
+    let other = try TemporaryDirectory()
     try records.copy(to: other.path, cachingUpTo: cacheLimit)
     try put([9])
     try flush()

@@ -4,16 +4,16 @@ import Raft
 import Testing
 
 @Suite struct RequestLogTests {
-  let folder: TemporaryFolder
+  let directory: TemporaryDirectory
   /// Small files, so that tests have many.
   private let fileSize = 256 << 10
   /// Each batch begins at a multiple of this.
   private let block = 4096
 
-  init() throws { folder = try TemporaryFolder() }
+  init() throws { directory = try TemporaryDirectory() }
 
   private func open() throws -> RequestLog {
-    try RequestLog(directory: folder.path, fileSize: fileSize)
+    try RequestLog(directory: directory.path, fileSize: fileSize)
   }
 
   /// Checks what a log has, also after it was opened again.
@@ -33,7 +33,7 @@ import Testing
     for index in 1...5 as ClosedRange<Index> {
       try log.append(entries(index...index, size: fileSize / 3), nil)
     }
-    let last = try #require(try folder.logFiles.last)
+    let last = try #require(try directory.logFiles.last)
     if let size { truncate(last, off_t(size)) } else { unlink(last) }
     let fault = #expect(throws: DatastoreFault.self) { try open() }
     #expect(fault?.cause == .damage && fault?.description.contains(last) == true)
@@ -42,7 +42,7 @@ import Testing
   @Test("A file whose creation a crash interrupted is no damage", arguments: [0, 8192])
   func interruptedCreation(size: Int) throws {
     try open().append(entries(1...2, size: 10), nil)
-    try Data(count: size).write(to: URL(filePath: folder.path + "/log-2"))
+    try Data(count: size).write(to: URL(filePath: directory.path + "/log-2"))
     let log = try open()
     try log.append(entries(3...3, size: 10), nil)
     try expect(log, entries(1...2, size: 10) + entries(3...3, size: 10))
@@ -103,7 +103,7 @@ import Testing
   func torn() throws {
     var log = try open()
     for index in 1...3 as ClosedRange<Index> { try log.append(entries(index...index), nil) }
-    try folder.flip(try folder.logFiles[0], at: 2 * block + 90)
+    try directory.flip(try directory.logFiles[0], at: 2 * block + 90)
     log = try open()
     try expect(log, entries(1...2))
     try log.append(entries(3...4, term: 2), nil)
@@ -118,9 +118,9 @@ import Testing
     for index in 1...6 as ClosedRange<Index> {
       try log.append(entries(index...index, size: size), nil)
     }
-    let files = try folder.logFiles
+    let files = try directory.logFiles
     try #require(files.count == 6 / batchesPerFile)
-    try folder.flip(
+    try directory.flip(
       files[batch / batchesPerFile], at: batch % batchesPerFile * (size + block) + 1000)
     #expect(throws: DatastoreFault.self) { try open() }
   }
@@ -131,7 +131,7 @@ import Testing
     for index in 1...3 as ClosedRange<Index> {
       try log.append(entries(index...index, size: fileSize / 2), nil)
     }
-    try FileManager.default.removeItem(atPath: try folder.logFiles[1])
+    try FileManager.default.removeItem(atPath: try directory.logFiles[1])
     #expect(throws: DatastoreFault.self) { try open() }
   }
 
@@ -164,10 +164,10 @@ import Testing
       log.store(snapshot, keepingAfter: 5)
     }
     #expect(log.firstIndex == 6 && log.term(at: 5) == 1)
-    #expect(try folder.logFiles.count > 10)
+    #expect(try directory.logFiles.count > 10)
     log.store(Snapshot(index: 20, term: 1, configuration: configuration))
     #expect(log.firstIndex > 15)
-    #expect(try folder.logFiles.count <= 5)
+    #expect(try directory.logFiles.count <= 5)
     #expect(log.allEntries == entries(log.firstIndex...20, size: 128 << 10))
   }
 
@@ -186,7 +186,7 @@ import Testing
       }
       #expect(log.lastIndex == last)
     }
-    #expect(try folder.logFiles.count <= 4)
+    #expect(try directory.logFiles.count <= 4)
     #expect(log.firstIndex > last - 24 && log.firstIndex <= last - 3)
     #expect(log.term(at: log.firstIndex - 1) == 1)
     #expect(log.term(at: log.firstIndex - 2) == nil)
@@ -213,13 +213,13 @@ import Testing
     // As if the power failed during the last batch, and then during the one before, which is the
     // second of its file.
     for (last, offset) in [(12, 0), (9, 100 << 10)] as [(Index, Int)] {
-      let file = try #require(try folder.logFiles.last)
-      try folder.flip(file, at: offset + 500)
+      let file = try #require(try directory.logFiles.last)
+      try directory.flip(file, at: offset + 500)
       let cut = try open()
       #expect(cut.lastIndex == last)
       #expect(cut.hardState == HardState(term: 1, vote: 1, commit: last))
-      let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
-      for name in names where name.hasPrefix("extent-") { unlink("\(folder.path)/\(name)") }
+      let names = try FileManager.default.contentsOfDirectory(atPath: directory.path)
+      for name in names where name.hasPrefix("extent-") { unlink("\(directory.path)/\(name)") }
       try FileManager.default.removeItem(atPath: file)
     }
   }
@@ -230,7 +230,7 @@ import Testing
     for round in 0..<5 as Range<Index> {
       try log.append(entries(round * 1000 + 1...round * 1000 + 1000), nil)
     }
-    #expect(try folder.logFiles.count == 1)
+    #expect(try directory.logFiles.count == 1)
     try expect(log, entries(1...5000))
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Datastore
 import Foundation
 import LMDB
@@ -9,16 +10,16 @@ import Testing
 
 /// What the records count, and how their space comes back.
 @Suite struct SpaceTests {
-  let folders: RecordDirectories
+  let directories: RecordDirectories
   let records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let folder: TemporaryFolder
+  let directory: TemporaryDirectory
 
   init() throws {
-    folder = try TemporaryFolder()
-    folders = try RecordDirectories(in: folder.path)
-    records = try RecordStore(directory: folders.current)
+    directory = try TemporaryDirectory()
+    directories = try RecordDirectories(in: directory.path)
+    records = try RecordStore(directory: directories.current)
     store = try Store(disk: records)
   }
 
@@ -114,7 +115,7 @@ import Testing
     try deleteAll()
     try put(0..<20)
     _ = try compact()
-    var smaller = try CompactedRecords(of: records, in: folders)
+    var smaller = try CompactedRecords(of: records, in: directories)
     var steps = 0
     while try !smaller.step(bytes: 500) {
       steps += 1
@@ -127,16 +128,16 @@ import Testing
     var summary = try #require(try new.restored()).summary
     summary.digest = nil
     #expect(try Store(disk: new, summary: summary).digest == store.digest)
-    #expect(try RecordDirectories.newest(in: folder.path) == new.directory)
+    #expect(try RecordDirectories.newest(in: directory.path) == new.directory)
   }
 
   @Test("Without room on the disk, no copy begins")
   func noRoom() throws {
     let fault = #expect(throws: DatastoreFault.self) {
-      try CompactedRecords(of: records, in: folders, reserve: 1 << 60)
+      try CompactedRecords(of: records, in: directories, reserve: 1 << 60)
     }
     #expect(fault?.cause == .fullDisk)
-    #expect(try FileManager.default.contentsOfDirectory(atPath: folder.path) == ["records-1"])
+    #expect(try FileManager.default.contentsOfDirectory(atPath: directory.path) == ["records-1"])
   }
 
   @Test("Members shrink one after another, and only files that stay mostly free")
@@ -144,7 +145,7 @@ import Testing
     func second(place: Int, used: Int, free: (Int) -> Int) -> Int? {
       var schedule = ShrinkSchedule()
       return (0..<1000).first {
-        schedule.isDue(used: used, free: free($0), place: place, at: UInt64($0) * 1_000_000_000)
+        schedule.isDue(used: used, free: free($0), place: place, at: .zero + .seconds($0))
       }
     }
     let turns = (0..<3).map { second(place: $0, used: 100_000_000) { _ in 200_000_000 } }

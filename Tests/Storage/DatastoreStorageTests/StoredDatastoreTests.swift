@@ -1,3 +1,4 @@
+import Basics
 import Datastore
 import DatastoreNode
 import DatastoreStorage
@@ -13,7 +14,7 @@ struct StoredDatastoreTests {
     let log: RequestLog
     let records: RecordStore
     var replica: DatastoreReplica
-    private var now: UInt64 = 0
+    private var now = Instant.zero
 
     init(in directory: String) throws {
       log = try RequestLog(directory: directory, fileSize: 1 << 20)
@@ -21,9 +22,9 @@ struct StoredDatastoreTests {
       let position = DatastorePosition(configuration: Configuration(voters: [7]), rolesIndex: 1)
       replica = DatastoreReplica(
         raft: Machine.Options(id: 7, seed: 7), store: try Store(disk: records), position: position,
-        hardState: log.hardState, log: log, at: 0)
+        hardState: log.hardState, log: log, at: .zero)
       try flush()
-      replica.step(.campaign, at: 0)
+      replica.step(.campaign, at: .zero)
       try settle()
     }
 
@@ -43,7 +44,7 @@ struct StoredDatastoreTests {
 
     private mutating func settle() throws {
       for _ in 0..<20 {
-        now += 50_000_000
+        now += .milliseconds(50)
         replica.step(.tick, at: now)
         for job in replica.takeEffects().appends {
           if job.mustSync { try log.append(job.entries, job.hardState) }
@@ -63,8 +64,8 @@ struct StoredDatastoreTests {
 
   @Test("has all that the node had, and a new cluster goes on with it at a later revision")
   func survives() throws {
-    let old = try TemporaryFolder()
-    let new = try TemporaryFolder()
+    let old = try TemporaryDirectory()
+    let new = try TemporaryDirectory()
     var voter = try Voter(in: old.path)
     try voter.put("a")
     try voter.flush()
@@ -78,9 +79,9 @@ struct StoredDatastoreTests {
     #expect(try contents(stored.store) == expected)
     #expect(stored.store.revision == 5 && stored.index == voter.replica.position.index)
 
-    let folder = new.path + "/datastore"
-    try StoredDatastore.create(in: folder, for: 9, founding: 30, from: stored)
-    let copy = try StoredDatastore(directory: folder)
+    let directory = new.path + "/datastore"
+    try StoredDatastore.create(in: directory, for: 9, founding: 30, from: stored)
+    let copy = try StoredDatastore(directory: directory)
     #expect(try contents(copy.store) == expected)
     // Clients that know a revision of a lost node must read everything again.
     #expect(copy.store.compacted == copy.store.revision && copy.store.revision > 1_000_000)
@@ -89,16 +90,16 @@ struct StoredDatastoreTests {
 
   @Test("never goes on at a revision that an earlier restore or recovery gave out")
   func revisions() {
-    var now: Int64 = 1_800_000_000_000
+    var now = Timestamp(seconds: 1_800_000_000)
     var seen: Revision = 40
-    // The same backup twice, a recovery of the result, and the backup again.
+    // Restores one backup twice, then a recovery of the result, and the backup again.
     for isRecovery in [false, false, true, false] {
       let first = DatastoreSuccession.firstRevision(after: isRecovery ? seen - 500 : 40, at: now)
       #expect(first > seen && first < 1 << 53)
-      now = now + 5000
+      now = now + .seconds(5)
       seen = first + 100_000
     }
-    for wrong in [0, -1, now - 86_400_000, .max] {
+    for wrong in [0, -1, .max].map(Timestamp.init(milliseconds:)) + [now - .seconds(86_400)] {
       #expect(DatastoreSuccession.firstRevision(after: seen, at: wrong) == seen + 1_000_000_000)
     }
   }
@@ -128,9 +129,9 @@ struct StoredDatastoreTests {
 
   @Test("loses nothing by one damaged byte of its log, and by more only what follows")
   func damagedLog() throws {
-    let folder = try TemporaryFolder()
-    let all = try fill(folder.path)
-    let url = URL(filePath: folder.path + "/log-1")
+    let directory = try TemporaryDirectory()
+    let all = try fill(directory.path)
+    let url = URL(filePath: directory.path + "/log-1")
     let log = try Data(contentsOf: url).prefix(16 * 4096)
     let end = try #require(log.firstRange(of: Data("value of new-2".utf8))).upperBound
     let batch = end / 4096 * 4096..<end
@@ -138,23 +139,23 @@ struct StoredDatastoreTests {
       var bytes = log
       bytes[place] ^= UInt8(1 + place % 255)
       try bytes.write(to: url)
-      let found = try salvage(folder.path)
+      let found = try salvage(directory.path)
       try #require(found.objects == all && found.lost.isEmpty, "\(place): \(found)")
     }
     var bytes = log
     // The records have the entries of the first batch.
     for range in [0..<4096, batch] { bytes.resetBytes(in: range) }
     try bytes.write(to: url)
-    let found = try salvage(folder.path)
+    let found = try salvage(directory.path)
     #expect(found.objects == all.filter { $0.value <= 4 })
     #expect(found.lost == ["the changes after revision 4 are lost"])
   }
 
   @Test("loses at most one object by a damaged byte of its records, and names it")
   func damagedRecords() throws {
-    let folder = try TemporaryFolder()
-    let all = try fill(folder.path)
-    let url = URL(filePath: folder.path + "/records-1/data.mdb")
+    let directory = try TemporaryDirectory()
+    let all = try fill(directory.path)
+    let url = URL(filePath: directory.path + "/records-1/data.mdb")
     let records = try Data(contentsOf: url)
     var counts: Set<Int> = []
     // The name is in the table of the keys, in the record, and in its value.
@@ -162,7 +163,7 @@ struct StoredDatastoreTests {
       var bytes = records
       bytes[range.lowerBound] ^= 64
       try bytes.write(to: url)
-      let found = try salvage(folder.path)
+      let found = try salvage(directory.path)
       #expect(found.objects == all.filter { !found.lost.contains($0.key) })
       counts.insert(found.lost.count)
     }
@@ -171,8 +172,8 @@ struct StoredDatastoreTests {
 
   @Test("loses at most one object by a damaged byte of a page's structure, and names it")
   func damagedPages() throws {
-    let folder = try TemporaryFolder()
-    var voter = try Voter(in: folder.path)
+    let directory = try TemporaryDirectory()
+    var voter = try Voter(in: directory.path)
     // Both tables get a branch page, and free pages have older rows.
     for number in 0..<24 {
       try voter.put("\(number % 20)" + String(repeating: "k", count: 250))
@@ -180,8 +181,8 @@ struct StoredDatastoreTests {
     }
     let all = try contents(voter.replica.store)
     voter.records.close()
-    try #require(truncate(folder.path + "/log-1", 36 * 4096) == 0)
-    let file = try FileHandle(forUpdating: URL(filePath: folder.path + "/records-1/data.mdb"))
+    try #require(truncate(directory.path + "/log-1", 36 * 4096) == 0)
+    let file = try FileHandle(forUpdating: URL(filePath: directory.path + "/records-1/data.mdb"))
     let bytes = try #require(try file.readToEnd())
     func set(_ place: Int, to byte: UInt8) throws {
       try file.seek(toOffset: UInt64(place))
@@ -194,7 +195,7 @@ struct StoredDatastoreTests {
         start < 8192 ? [16, 41, 128, 144] : [10, 12, 17] + [0, 2, 4, 6].map { node + $0 }
       for place in offsets.map({ start + $0 }) {
         try set(place, to: bytes[place] ^ 3)
-        let found = try salvage(folder.path)
+        let found = try salvage(directory.path)
         try #require(
           found.lost.count <= 1 && found.objects == all.filter { !found.lost.contains($0.key) },
           "\(place): \(found.lost)")
@@ -205,9 +206,10 @@ struct StoredDatastoreTests {
 
   @Test("refuses clients if a new cluster begins without objects")
   func awaitsCopy() throws {
-    let folder = try TemporaryFolder()
-    try StoredDatastore.create(in: folder.path + "/new", for: 9, founding: 2, from: nil, after: 40)
-    var store = try StoredDatastore(directory: folder.path + "/new").store
+    let directory = try TemporaryDirectory()
+    try StoredDatastore.create(
+      in: directory.path + "/new", for: 9, founding: 2, from: nil, after: 40)
+    var store = try StoredDatastore(directory: directory.path + "/new").store
     #expect(store.awaitsCopy)
     #expect(try store.apply(.grantLease(1, seconds: 5)) == .refused(.loading))
     var copy = LoadRequest(copy: 77)

@@ -3,8 +3,8 @@ import DatastoreStorage
 import Foundation
 import Raft
 
-/// A folder that is deleted after the test.
-final class TemporaryFolder: Sendable {
+/// A directory that is deleted after the test.
+final class TemporaryDirectory: Sendable {
   let path: String
 
   init() throws {

@@ -17,9 +17,9 @@ import Testing
   }
 
   private func part(
-    _ history: EventHistory, _ range: ClosedRange<UInt64>, in folder: URL
+    _ history: EventHistory, _ range: ClosedRange<UInt64>, in directory: URL
   ) throws -> EventHistory {
-    let url = folder.appending(path: "part-\(range.lowerBound)-\(range.upperBound)")
+    let url = directory.appending(path: "part-\(range.lowerBound)-\(range.upperBound)")
     var bytes: [UInt8] = []
     try history.export(range) { bytes += $0 }
     try Data(bytes).write(to: url)
@@ -57,8 +57,8 @@ import Testing
   @Test("In a part of history without a known state, nodes are filtered by id")
   func unknownNames() throws {
     let story = try HistoryBuilder.sample()
-    try withTemporaryDirectory { folder in
-      let part = try part(story.history, 9...20, in: folder)
+    try withTemporaryDirectory { directory in
+      let part = try part(story.history, 9...20, in: directory)
       #expect(refusal { try part.check(EventFilter(node: "n2")) }.contains("ask by id"))
       try part.check(EventFilter(node: NodeID(2).description))
     }
@@ -248,12 +248,12 @@ import Testing
   @Test("Every sentence of why names its subject")
   func whole() throws {
     var story = try HistoryBuilder.sample()
-    try story.request(.enterMaintenance(.init(target: "n2", seconds: 600)))
+    try story.request(.enterMaintenance(.init(target: "n2", duration: .seconds(600))))
     try story.reconcileRoles()
-    try story.request(.enterMaintenance(.init(target: "n2", seconds: nil)))
-    let upkeep = try Why(story.history, "n2", at: story.history.head)
-    #expect(upkeep.verdict.contains { $0.hasPrefix("n2 may be away until it is told") })
-    #expect(upkeep.chain.last?.words == "the last word on maintenance of n2")
+    try story.request(.enterMaintenance(.init(target: "n2", duration: nil)))
+    let maintenance = try Why(story.history, "n2", at: story.history.head)
+    #expect(maintenance.verdict.contains { $0.hasPrefix("n2 may be away until it is told") })
+    #expect(maintenance.chain.last?.words == "the last word on maintenance of n2")
     try story.request(.exitMaintenance("n2"))
     try story.reconcileRoles()
     try story.continueInNewCluster()
@@ -279,7 +279,7 @@ import Testing
   func invitation() throws {
     var story = try HistoryBuilder.sample()
     let id = TokenID(40)
-    let end = story.now.adding(seconds: 60)
+    let end = story.now + .seconds(60)
     try story.request(
       .issueToken(
         TokenIssued(
@@ -311,7 +311,7 @@ import Testing
   @Test("Tables keep their columns, and describe unknown effects")
   func tables() throws {
     var story = try HistoryBuilder.sample()
-    try story.request(.enterMaintenance(.init(target: "n2", seconds: 600)))
+    try story.request(.enterMaintenance(.init(target: "n2", duration: .seconds(600))))
     let history = story.history
     let names = ["a-machine-with-a-name-of-some-length"]
     for text in [EventText(isJSON: false), EventText(isJSON: false, names: names)] {
@@ -332,8 +332,8 @@ import Testing
   func prolonged() throws {
     var story = try HistoryBuilder.sample()
     func effect() throws -> String { try story.history.lines().last?.effect ?? "" }
-    try story.request(.enterMaintenance(.init(target: "n3", seconds: nil)))
-    try story.request(.enterMaintenance(.init(target: "n3", seconds: 60)))
+    try story.request(.enterMaintenance(.init(target: "n3", duration: nil)))
+    try story.request(.enterMaintenance(.init(target: "n3", duration: .seconds(60))))
     #expect(
       try effect()
         == "n3 may stay away until 2026-10-24T03:13:29Z instead of until it is told to be back")
@@ -341,12 +341,12 @@ import Testing
 
   @Test("Durations use the largest exact unit")
   func durations() {
-    #expect(formattedDuration(milliseconds: 5000) == "5 s")
-    #expect(formattedDuration(milliseconds: 90_000) == "90 s")
-    #expect(formattedDuration(milliseconds: 120_000) == "2 min")
-    #expect(formattedDuration(milliseconds: 3_600_000) == "1 h")
-    #expect(formattedDuration(milliseconds: 1250) == "1250 ms")
-    #expect(formattedDuration(milliseconds: 0) == "0 ms")
+    #expect(formattedDuration(.milliseconds(5000)) == "5 s")
+    #expect(formattedDuration(.milliseconds(90_000)) == "90 s")
+    #expect(formattedDuration(.milliseconds(120_000)) == "2 min")
+    #expect(formattedDuration(.milliseconds(3_600_000)) == "1 h")
+    #expect(formattedDuration(.milliseconds(1250)) == "1250 ms")
+    #expect(formattedDuration(.milliseconds(0)) == "0 ms")
     #expect(PolicyChanged(suspectAfter: 5000).summary == "suspect after 5 s")
   }
 
@@ -354,8 +354,8 @@ import Testing
   func parts() throws {
     let story = try HistoryBuilder.sample()
     let whole = story.history
-    try withTemporaryDirectory { folder in
-      let part = try part(whole, 9...20, in: folder)
+    try withTemporaryDirectory { directory in
+      let part = try part(whole, 9...20, in: directory)
       // The part ends in the same state as the whole, since the hashes are equal.
       let ends = try HistoryDifference(part, 20, whole, whole.head)
       #expect(try ends.changes == HistoryDifference(whole, 20, whole.head).changes)
@@ -364,7 +364,7 @@ import Testing
         try HistoryDifference(whole, 12, part, 20).changes
           == HistoryDifference(whole, 12, 20).changes)
       // Two parts know neither state, but equal hashes mean equal states.
-      let later = try self.part(whole, 15...25, in: folder)
+      let later = try self.part(whole, 15...25, in: directory)
       let apart = try HistoryDifference(part, 20, later, 25)
       #expect(apart.changes == nil && !apart.isEmpty)
       #expect(apart.text.contains("which facts differ is not known"), "\(apart.text)")

@@ -18,7 +18,7 @@ import Testing
     var story = try HistoryBuilder.sample()
     // The builder adds a second to each gap.
     for (gap, words) in [(8, ""), (145, " · the first event after 2m26s")] as [(Int64, String)] {
-      story.now = story.now.adding(seconds: gap)
+      story.now = story.now + .seconds(gap)
       let effect = try effect(.leaderElected(LeaderElected(node: NodeID(2))), in: &story)
       #expect(effect == "n2 leads in term \(story.cluster.term)" + words)
     }

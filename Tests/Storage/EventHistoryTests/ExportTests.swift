@@ -19,8 +19,8 @@ import Testing
     #expect(try file.state(at: file.head) == story.cluster.withoutCommands)
     #expect(try file.bytes() == history.bytes())
     #expect(try HistoryDifference(history, history.head, file, file.head).isEmpty)
-    try withTemporaryDirectory { folder in
-      let path = folder.appending(path: "log").path
+    try withTemporaryDirectory { directory in
+      let path = directory.appending(path: "log").path
       try file.restore(to: path)
       let log = try EventLog.open(directory: path, mode: .readOnly)
       defer { log.close() }
@@ -45,8 +45,8 @@ import Testing
     let file = EventHistory(try ExportSource(Array(story.history.bytes()), name: "file"))
     try story.importCluster(201, as: ClusterID(20))
     let owner = LogIdentity(cluster: 20, node: 201)
-    try withTemporaryDirectory { folder in
-      let path = folder.appending(path: "log").path
+    try withTemporaryDirectory { directory in
+      let path = directory.appending(path: "log").path
       try file.restore(
         to: path, as: owner,
         adding: { state, term in
@@ -61,10 +61,10 @@ import Testing
       #expect(try made.lines().map(\.document) == story.history.lines().map(\.document))
       #expect(HistoryVerification(made, log: log).isGood)
     }
-    try withTemporaryDirectory { folder -> Void in
+    try withTemporaryDirectory { directory -> Void in
       #expect(throws: HistoryError.self, "a second one does not follow the same index") {
         try story.history.restore(
-          to: folder.appending(path: "log").path,
+          to: directory.appending(path: "log").path,
           adding: { _, _ in
             var last = story.entries[Int(file.head)]
             last.index += 1
@@ -79,10 +79,10 @@ import Testing
     var story = try HistoryBuilder.sample()
     story.entries[story.entries.count - 1].term = .max
     let last = story.entries[0]
-    try withTemporaryDirectory { folder -> Void in
+    try withTemporaryDirectory { directory -> Void in
       let error = #expect(throws: HistoryQueryError.self) {
         try story.history.restore(
-          to: folder.appending(path: "log").path, adding: { _, _ in last })
+          to: directory.appending(path: "log").path, adding: { _, _ in last })
       }
       #expect(error?.exitCode == .damaged)
     }
@@ -92,9 +92,9 @@ import Testing
   func future() throws {
     var story = try HistoryBuilder.sample()
     story.entries[9].payload = [0xea, 0x02, 0x00]
-    try withTemporaryDirectory { folder in
+    try withTemporaryDirectory { directory in
       let error = #expect(throws: HistoryError.self) {
-        try story.history.restore(to: folder.appending(path: "log").path)
+        try story.history.restore(to: directory.appending(path: "log").path)
       }
       #expect(error?.index == 10)
       #expect(error?.description.contains("newer version") == true)
@@ -119,13 +119,13 @@ import Testing
         path: GoldenFile.root.appending(path: "histories/schema-1-imported.muster").path)
     )
     let archive = GoldenFile.root.appending(path: "logs/format-1.tar.gz").path
-    try withTemporaryDirectory { folder in
+    try withTemporaryDirectory { directory in
       let tar = Process()
       tar.executableURL = URL(filePath: "/usr/bin/env")
-      tar.arguments = ["tar", "-xzf", archive, "-C", folder.path]
+      tar.arguments = ["tar", "-xzf", archive, "-C", directory.path]
       try tar.run()
       tar.waitUntilExit()
-      let path = folder.appending(path: "log").path
+      let path = directory.appending(path: "log").path
       // New entries use the log's own format.
       let added = Entry(index: 42, term: 1 << 40, payload: [])
       for isWritten in [false, true] {
@@ -164,8 +164,8 @@ import Testing
     #expect(bundle.manifest.contains("\nleft out: every view of the state"), "\(bundle.manifest)")
     #expect(bundle.manifest.contains("  history.muster  \(bytes.count) bytes"))
     #expect(bundle.manifest.contains("  events.txt  "))
-    try withTemporaryDirectory { folder in
-      let path = folder.appending(path: "log").path
+    try withTemporaryDirectory { directory in
+      let path = directory.appending(path: "log").path
       try part.restore(to: path)
       let log = try EventLog.open(directory: path, mode: .readOnly)
       defer { log.close() }

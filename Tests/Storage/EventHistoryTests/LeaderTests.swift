@@ -12,7 +12,7 @@ struct LeaderTests {
   }
 
   private func elect(_ n: Int, after seconds: Int64 = 1, _ story: inout HistoryBuilder) {
-    story.now = story.now.adding(seconds: seconds - 1)
+    story.now = story.now + .seconds(seconds - 1)
     let elected = LeaderElected(node: NodeID(UInt64(n)))
     story.append(.leaderElected(elected), term: story.cluster.term + 1)
   }
@@ -75,7 +75,8 @@ struct LeaderTests {
     try expect(story, "no event says why n3, which led before as well, was elected anew")
 
     story = calm
-    try story.request(.enterMaintenance(.init(target: "n1", seconds: 600)), actor: "root@n2")
+    try story.request(
+      .enterMaintenance(.init(target: "n1", duration: .seconds(600))), actor: "root@n2")
     let upkeep = story.history.head
     elect(3, &story)
     let place = try place(story, upkeep)
@@ -90,7 +91,7 @@ struct LeaderTests {
 
     // Maintenance of another node is no reason.
     story = calm
-    try story.request(.enterMaintenance(.init(target: "n2", seconds: 600)))
+    try story.request(.enterMaintenance(.init(target: "n2", duration: .seconds(600))))
     elect(3, &story)
     try expect(story, "no event says why the leadership changed from n1")
   }
@@ -118,7 +119,7 @@ struct LeaderTests {
     let place = try place(story, last)
     let words = "for 1 min 10 s before that election nothing was recorded, since \(place): "
     try expect(story, words)
-    story.now = story.now.adding(seconds: 9)
+    story.now = story.now + .seconds(9)
     let calm = story
     try story.request(.suspect(NodeID(1)), actor: "n3")
     let suspected = try self.place(story, story.history.head)
@@ -129,7 +130,7 @@ struct LeaderTests {
     // Later suspicions, and those of other nodes, are not related to the election.
     story = calm
     try story.request(.suspect(NodeID(2)), actor: "n3")
-    story.now = story.now.adding(seconds: 10)
+    story.now = story.now + .seconds(10)
     try story.request(.suspect(NodeID(1)), actor: "n3")
     #expect(!(try why(story)).text.contains("which led before, was suspected"))
   }

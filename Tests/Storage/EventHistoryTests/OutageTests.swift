@@ -118,7 +118,7 @@ struct OutageTests {
       }
     }
     func elect(_ n: Int, after seconds: Int64) {
-      story.now = story.now.adding(seconds: seconds - 1)
+      story.now = story.now + .seconds(seconds - 1)
       let elected = LeaderElected(node: NodeID(UInt64(n)))
       story.append(.leaderElected(elected), term: story.cluster.term + 1)
     }
@@ -144,30 +144,30 @@ struct OutageTests {
     elect(1, after: 1)
     #expect(try told().isEmpty)
     // Before the first election there is no leader, so no gap is reported.
-    story.now = story.now.adding(seconds: 3600)
+    story.now = story.now + .seconds(3600)
     try story.importCluster(201, as: ClusterID(20))
     elect(201, after: 3600)
     #expect(try told().isEmpty)
   }
 
   @Test("Later events reveal who was out of contact at a moment, and that there was no leader")
-  func hindsight() throws {
+  func laterEvidence() throws {
     var story = try HistoryBuilder.sample()
     let calm = story.cluster
-    story.now = story.now.adding(seconds: 20)
+    story.now = story.now + .seconds(20)
     try story.request(.suspect(NodeID(2)), actor: "n1")
     let found = story.cluster.lastTime
     let state = story.cluster
     func silent(_ seconds: Int64) throws -> [NodeID] {
-      try story.history.hindsight(of: calm, at: found.adding(seconds: -seconds)).unreachableVoters
+      try story.history.laterEvidence(of: calm, at: found - .seconds(seconds)).unreachableVoters
         .map(\.node)
     }
     #expect(try silent(9) == [NodeID(2)])
     #expect(try silent(11).isEmpty)
-    story.now = story.now.adding(seconds: 40)
+    story.now = story.now + .seconds(40)
     story.append(.leaderElected(LeaderElected(node: NodeID(3))), term: state.term + 1)
     func doubt(_ seconds: Int64) throws -> String? {
-      let told = try story.history.hindsight(of: state, at: found.adding(seconds: seconds))
+      let told = try story.history.laterEvidence(of: state, at: found + .seconds(seconds))
       return told.leaderGap
     }
     #expect(try doubt(20)?.contains("n3 elected): in those 4") == true)

@@ -113,7 +113,7 @@ struct RoleHistoryTests {
         .issueCertificate(
           CertificateIssued(
             node: foreign.id, subject: use.subject(of: foreign.name), certificate: digest(4, 4),
-            serial: [7], expires: story.now.adding(seconds: 86_400))))
+            serial: [7], expires: story.now + .seconds(86_400))))
     }
     return story
   }

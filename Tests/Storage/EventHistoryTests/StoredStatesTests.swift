@@ -22,7 +22,7 @@ struct StoredStatesTests {
           .tokenIssued(
             TokenIssued(
               id: TokenID(number), secrets: [.init(hash: digest(2, Int(number)), roles: [.worker])],
-              uses: 1, expires: story.now.adding(seconds: 60))))
+              uses: 1, expires: story.now + .seconds(60))))
       } else {
         story.append(
           .endpointRefreshed(
@@ -39,8 +39,8 @@ struct StoredStatesTests {
   /// Writes that history to a log in a temporary directory.
   private func withLog(of count: Int, _ body: (HistoryBuilder, String) throws -> Void) throws {
     let story = try story(count)
-    try withTemporaryDirectory { folder in
-      let path = folder.appending(path: "log").path
+    try withTemporaryDirectory { directory in
+      let path = directory.appending(path: "log").path
       try story.history.restore(to: path)
       try body(story, path)
     }

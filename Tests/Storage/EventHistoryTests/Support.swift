@@ -80,7 +80,7 @@ struct HistoryBuilder {
       Entry(
         index: recorded.index, term: recorded.term, kind: .normal, payload: envelope.encoded()))
     states.append(cluster)
-    now = now.adding(seconds: 1)
+    now = now + .seconds(1)
   }
 
   mutating func append(_ event: Event, term: UInt64? = nil) {
@@ -125,7 +125,7 @@ struct HistoryBuilder {
       .issueToken(
         TokenIssued(
           id: TokenID(UInt64(n)), secrets: [.init(hash: digest(1, n), roles: [role])], uses: 1,
-          expires: now.adding(seconds: 3600))))
+          expires: now + .seconds(3600))))
     try request(
       .join(.init(node: node, secret: digest(1, n))),
       actor: "token \(TokenID(UInt64(n)))")
@@ -256,8 +256,8 @@ enum GoldenFile {
 
 /// Runs `body` with a temporary directory.
 func withTemporaryDirectory<R>(_ body: (URL) throws -> R) throws -> R {
-  let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
-  try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-  defer { try? FileManager.default.removeItem(at: folder) }
-  return try body(folder)
+  let directory = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+  try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+  defer { try? FileManager.default.removeItem(at: directory) }
+  return try body(directory)
 }

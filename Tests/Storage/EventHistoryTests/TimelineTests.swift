@@ -97,7 +97,7 @@ struct TimelineTests {
   @Test("Maintenance and forced removal are marked in the nodes' lanes")
   func marks() throws {
     var story = try HistoryBuilder.sample()
-    try story.request(.enterMaintenance(.init(target: "n3", seconds: nil)))
+    try story.request(.enterMaintenance(.init(target: "n3", duration: nil)))
     try story.request(.exitMaintenance("n3"))
     let page = try TimelinePage(story.history).html
     let records = try Self.between("id=\"records\">", "</script>", page)

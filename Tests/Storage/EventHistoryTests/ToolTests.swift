@@ -320,7 +320,7 @@ import Testing
     #expect(HistoryVerification(story.history).isGood)
     var late = story.entries
     var envelope = try Envelope(decoding: late[7].payload)
-    envelope.time = envelope.time.adding(seconds: -3600)
+    envelope.time = envelope.time - .seconds(3600)
     late[7].payload = envelope.encoded()
     let examined = HistoryVerification(EventHistory(MemorySource(late)))
     #expect(!examined.isGood && examined.text.contains("index 8"))

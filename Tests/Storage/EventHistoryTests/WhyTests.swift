@@ -287,7 +287,7 @@ struct WhyTests {
     let lost = story.history.head
     let during = try Why(story.history, "ha", at: lost)
     #expect(!during.text.contains("was back at"))
-    story.now = story.now.adding(seconds: 145)
+    story.now = story.now + .seconds(145)
     story.reachable = nil
     try story.request(.recover(NodeID(2)), actor: "n1")
     let back = story.history.head

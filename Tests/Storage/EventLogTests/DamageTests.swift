@@ -245,12 +245,12 @@ import Testing
     let words = again.findings.first.map { "\($0)" } ?? ""
     #expect(
       words.contains("it ends at 100 with term 1") && !words.contains("logBehind"), "\(words)")
-    guard case .logBehind(let log, let witness, 100) = again.findings.first else {
+    guard case .logBehind(let log, let voteFile, 100) = again.findings.first else {
       Issue.record("found \(again.findings)")
       return
     }
     #expect(log.term == 1)
-    #expect(witness == VoteFile(state, boot: 2))
+    #expect(voteFile == VoteFile(state, boot: 2))
     again.close()
     // Every opening finds this, until a write settles it.
     let third = try EventLog.open(directory: directory.log, mode: .readWrite)
@@ -263,7 +263,7 @@ import Testing
   }
 
   @Test("A vote file that is missing or behind is corrected, and a torn slot does no harm")
-  func witness() async throws {
+  func voteFile() async throws {
     try await closedLog()
     let path = directory.log + "/votes"
     let old = try Data(contentsOf: URL(fileURLWithPath: path))

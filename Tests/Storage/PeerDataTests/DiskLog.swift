@@ -7,7 +7,7 @@ import Synchronization
 /// is synced; its entries and hard state are one write.
 final class DiskLog: TraceLog {
   let applied: AppliedSnapshot
-  private let folder: String
+  private let directory: String
   private let log: EventLog
   private let identity: LogIdentity
   /// The error of the first failed write.
@@ -15,16 +15,16 @@ final class DiskLog: TraceLog {
 
   init(_ start: Snapshot?, node: PeerID) throws(LogError) {
     applied = AppliedSnapshot(start)
-    folder = NSTemporaryDirectory() + "/peer-data-" + UUID().uuidString
+    directory = NSTemporaryDirectory() + "/peer-data-" + UUID().uuidString
     let base = LogBase(index: start?.index ?? 0, term: start?.term ?? 0, chainHash: .genesis)
     identity = LogIdentity(cluster: 1, node: node, firstIndex: base.index + 1)
-    try EventLog.create(directory: folder, identity: identity, base: base)
-    log = try EventLog.open(directory: folder, mode: .readWrite, expecting: identity)
+    try EventLog.create(directory: directory, identity: identity, base: base)
+    log = try EventLog.open(directory: directory, mode: .readWrite, expecting: identity)
   }
 
   deinit {
     log.close()
-    try? FileManager.default.removeItem(atPath: folder)
+    try? FileManager.default.removeItem(atPath: directory)
   }
 
   var firstIndex: Index { log.firstIndex }
@@ -71,7 +71,7 @@ final class DiskLog: TraceLog {
     let tip = log.tip
     let entries = allEntries
     log.close()
-    let again = try EventLog.open(directory: folder, mode: .readOnly, expecting: identity)
+    let again = try EventLog.open(directory: directory, mode: .readOnly, expecting: identity)
     defer { again.close() }
     if let damage = try again.verify().damage { return damage.description }
     if again.tip != tip { return "reopened, it ends at \(again.tip), not at \(tip)" }

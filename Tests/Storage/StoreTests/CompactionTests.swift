@@ -7,12 +7,12 @@ import Testing
   let records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let folder: TemporaryFolder
+  let directory: TemporaryDirectory
 
   /// Revisions: 2 a=1, 3 b=1, 4 c=1, 5 a=2, 6 b deleted, 7 a=3, 8 c deleted, 9 b=2.
   init() throws {
-    folder = try TemporaryFolder()
-    records = try RecordStore(directory: folder.path)
+    directory = try TemporaryDirectory()
+    records = try RecordStore(directory: directory.path)
     store = try Store(disk: records)
     let changes: [Datastore.Operation] = [
       .put("a", "1"), .put("b", "1"), .put("c", "1"), .put("a", "2"), .delete("b"), .put("a", "3"),

@@ -124,17 +124,17 @@ import Testing
       #expect(try Self.load(part, into: &store) == .loaded)
     }
     #expect(try store.read(.all) == source.read(.all))
-    // Whoever knows the old keys has to read everything again.
+    // A client that knows the old keys has to read everything again.
     #expect(store.revision > before && store.compacted > before)
   }
 
   @Test("A copy replaces what the disk has, also if a flush was under way when it began")
   func disk() throws {
-    let folder = try TemporaryFolder()
+    let directory = try TemporaryDirectory()
     let source = try Self.source()
     let parts = try Self.parts(of: source, replacing: true)
     do {
-      let disk = try RecordStore(directory: folder.path)
+      let disk = try RecordStore(directory: directory.path)
       defer { disk.close() }
       var store = try Store(disk: disk)
       func flush(_ store: inout Store, meanwhile: (inout Store) throws -> Void = { _ in }) throws {
@@ -156,7 +156,7 @@ import Testing
       try flush(&store)
       #expect(try store.read(.all) == source.read(.all))
     }
-    let disk = try RecordStore(directory: folder.path)
+    let disk = try RecordStore(directory: directory.path)
     defer { disk.close() }
     let restored = try #require(try disk.restored())
     let store = try Store(disk: disk, summary: restored.summary)

@@ -14,12 +14,12 @@ private struct ModelRun {
   var smaller: CompactedRecords?
   var shrinks = 0
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let folder: TemporaryFolder
+  let directory: TemporaryDirectory
 
   init(seed: UInt64) throws {
-    folder = try TemporaryFolder()
+    directory = try TemporaryDirectory()
     generator = RequestGenerator(random: SplitMix64(seed: seed))
-    records = try RecordStore(directory: try RecordDirectories(in: folder.path).current)
+    records = try RecordStore(directory: try RecordDirectories(in: directory.path).current)
     store = try Store(disk: records)
   }
 
@@ -65,7 +65,7 @@ private struct ModelRun {
     guard flush == nil else { return }
     guard smaller != nil else {
       guard generator.chance(30) else { return }
-      smaller = try CompactedRecords(of: records, in: try RecordDirectories(in: folder.path))
+      smaller = try CompactedRecords(of: records, in: try RecordDirectories(in: directory.path))
       return
     }
     guard try smaller?.step(bytes: 6000) == true, let new = try smaller?.install() else { return }
@@ -87,7 +87,7 @@ private struct ModelRun {
     records.close()
     smaller = nil
     defer { #expect((try? records.size().counted) == (try? records.countAll())) }
-    records = try RecordStore(directory: try RecordDirectories(in: folder.path).current)
+    records = try RecordStore(directory: try RecordDirectories(in: directory.path).current)
     let restored = try records.restored()
     let digest = store.digest
     if var summary = restored?.summary {

@@ -5,7 +5,7 @@ import Datastore
 struct StoreModel {
   /// All records in the order in which they were written, without parts and previous records.
   var records: [Record] = []
-  /// The same records by key.
+  /// The records by key.
   var history: [Key: [Record]] = [:]
   var revision: Revision = 1
   var compacted: Revision = 0

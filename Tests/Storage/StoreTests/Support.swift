@@ -2,8 +2,8 @@ import Datastore
 import Foundation
 import Testing
 
-/// A folder that is deleted after the test.
-final class TemporaryFolder: Sendable {
+/// A directory that is deleted after the test.
+final class TemporaryDirectory: Sendable {
   let path: String
 
   init() throws {

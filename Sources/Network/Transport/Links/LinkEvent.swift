@@ -141,15 +141,15 @@ package struct LinkLimits: Hashable, Sendable {
   package var queueFrames = 8192
   /// The most inbound connections that wait for admission; beyond that the oldest is closed.
   package var pendingConnections = 64
-  /// Milliseconds to establish a TCP connection.
-  package var connectMilliseconds = 1000
-  /// Milliseconds from the TCP connection to the end of the greetings.
-  package var greetingMilliseconds = 3000
-  /// Milliseconds that sent bytes may stay unacknowledged before the connection is closed.
-  package var unacknowledgedMilliseconds = 5000
-  /// Milliseconds before the second redial; doubles up to `backoffLimitMilliseconds`.
-  package var backoffMilliseconds = 50
-  package var backoffLimitMilliseconds = 1000
+  /// The time to establish a TCP connection.
+  package var connectTimeout: Duration = .seconds(1)
+  /// The time from the TCP connection to the end of the greetings.
+  package var greetingTimeout: Duration = .seconds(3)
+  /// How long sent bytes may stay unacknowledged before the connection is closed.
+  package var unacknowledgedTimeout: Duration = .seconds(5)
+  /// The pause before the second redial; doubles up to `backoffLimit`.
+  package var backoff: Duration = .milliseconds(50)
+  package var backoffLimit: Duration = .seconds(1)
 
   package init() {}
 }

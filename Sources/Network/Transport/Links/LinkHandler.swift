@@ -67,7 +67,7 @@ final class LinkHandler: ChannelInboundHandler {
   private func connectionOpened(_ context: ChannelHandlerContext) {
     guard deadline == nil, state == .handshake else { return }
     if dialled == nil { remote = LinkTable.name(of: context.remoteAddress) }
-    let limit = TimeAmount.milliseconds(Int64(table.shared.limits.greetingMilliseconds))
+    let limit = TimeAmount(table.shared.limits.greetingTimeout)
     deadline = context.eventLoop.assumeIsolated().scheduleTask(in: limit) { [weak self] in
       self?.end(.noGreeting)
     }
@@ -253,7 +253,7 @@ final class LinkHandler: ChannelInboundHandler {
   private func closeWhenStalled() {
     guard let context else { return }
     let before = pendingWrites
-    let pause = TimeAmount.milliseconds(Int64(table.shared.limits.unacknowledgedMilliseconds))
+    let pause = TimeAmount(table.shared.limits.unacknowledgedTimeout)
     context.eventLoop.assumeIsolated().scheduleTask(in: pause) { [weak self] in
       guard let self, let context = self.context else { return }
       if self.pendingWrites < before { return self.closeWhenStalled() }

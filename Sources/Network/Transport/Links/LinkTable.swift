@@ -1,3 +1,4 @@
+import Basics
 import Glibc
 import NIOCore
 import NIOPosix
@@ -63,7 +64,7 @@ final class LinkTable {
 
   private var settings: [SocketOptions.Setting] {
     SocketOptions.connection(
-      unacknowledgedMilliseconds: shared.limits.unacknowledgedMilliseconds)
+      unacknowledgedTimeout: shared.limits.unacknowledgedTimeout)
   }
 
   // MARK: Listening
@@ -172,7 +173,7 @@ final class LinkTable {
     let table = NIOLoopBound(self, eventLoop: loop)
     let dialled = NIOLoopBound(peer, eventLoop: loop)
     ClientBootstrap(group: loop)
-      .connectTimeout(.milliseconds(Int64(shared.limits.connectMilliseconds)))
+      .connectTimeout(TimeAmount(shared.limits.connectTimeout))
       .channelSettings(settings)
       .channelOption(.writeBufferWaterMark, value: Self.waterMark)
       .channelInitializer { channel in
@@ -219,16 +220,17 @@ final class LinkTable {
     let limits = shared.limits
     if let opened = peer.openedAt {
       peer.openedAt = nil
-      let hasLasted = loop.now - opened >= .milliseconds(Int64(limits.backoffLimitMilliseconds))
+      let hasLasted = loop.now - opened >= TimeAmount(limits.backoffLimit)
       if hasLasted { peer.attempts = 0 }
     }
-    var pause = 0
+    var pause = Duration.zero
     if peer.attempts > 0 {
-      let doubled = limits.backoffMilliseconds << min(peer.attempts - 1, 16)
-      let whole = max(1, min(doubled, limits.backoffLimitMilliseconds)) * 1000
-      pause = whole / 2 + Int.random(in: 0...whole / 2, using: &random)
+      let doubled = limits.backoff * (1 << min(peer.attempts - 1, 16))
+      let whole = max(.milliseconds(1), min(doubled, limits.backoffLimit))
+      let jitter = Int64.random(in: 0...whole.wholeMilliseconds * 500, using: &random)
+      pause = whole / 2 + .microseconds(jitter)
     }
-    let timer = loop.assumeIsolated().scheduleTask(in: .microseconds(Int64(pause))) {
+    let timer = loop.assumeIsolated().scheduleTask(in: TimeAmount(pause)) {
       [weak peer, weak self] in
       guard let self, let peer, case .waiting = peer.state else { return }
       self.dial(peer)

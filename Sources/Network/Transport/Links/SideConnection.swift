@@ -23,7 +23,7 @@ struct SideConnection: Sendable {
   /// No record of TLS begins with it.
   static let marker = UInt8(ascii: "S")
 
-  /// Whoever has this value has to close it.
+  /// The owner of this value has to close the socket.
   let socket: NIOBSDSocket.Handle
   /// What was read after the marker.
   let firstBytes: ByteBuffer

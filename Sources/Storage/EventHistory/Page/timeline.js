@@ -234,7 +234,7 @@ function legend() {
     icon => draw(icon, "rect", { class: "unrecorded", x: 1, y: 3, width: 24, height: 12 }));
 }
 
-// The same on an axis of time. Only nodes that were suspected have a lane here.
+// Draws the history on an axis of time. Only nodes that were suspected have a lane here.
 
 const clock = by("clock");
 // The times at the two ends of the axis. From a live agent: its clock, and since when it has no leader.
