@@ -83,7 +83,7 @@ let layers: [Target] = [
   library(
     "Sources/Core/Schema", ["Basics", "Membership", "Raft", "SwiftProtobuf"], exclude: ["Protos"]),
   // The objects of Kubernetes as a `Store`. Never knows Raft or a disk, only `DurableRecords`.
-  library("Sources/Core/Datastore"),
+  library("Sources/Core/Datastore", ["Basics"]),
   // A node as a value (`Replica`, `DatastoreReplica`), the same in production and in the simulator.
   library(
     "Sources/Core/Replication",
@@ -141,7 +141,7 @@ let layers: [Target] = [
       "NodeControllers", "Projections", "VolumeRules",
     ]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
-  library("Sources/Core/Monitoring"),
+  library("Sources/Core/Monitoring", ["Basics"]),
 
   // MARK: Platform: the operating system, and C libraries made safe.
 
@@ -163,7 +163,7 @@ let layers: [Target] = [
   // MARK: Storage: logs and records on disk, and questions about them.
 
   // Entries, votes, hashes and checkpoints. Never knows what a payload means.
-  library("Sources/Storage/EventLog", ["LMDB", "Platform", "Raft", "Crypto"]),
+  library("Sources/Storage/EventLog", ["Basics", "LMDB", "Platform", "Raft", "Crypto"]),
   // `RequestLog` and `RecordStore`. Never knows what a request does.
   library(
     "Sources/Storage/DatastoreStorage",
@@ -177,20 +177,21 @@ let layers: [Target] = [
   // MARK: Network: keys, TLS, links between nodes, a TCP proxy and etcd's API.
 
   // A node's key, and the Kubernetes CA.
-  library("Sources/Network/Certificates", ["Platform", "Crypto", "SwiftASN1", "X509"]),
+  library("Sources/Network/Certificates", ["Basics", "Platform", "Crypto", "SwiftASN1", "X509"]),
   // TLS with pinned keys, and the links between servers. Never knows Raft or Membership.
   library(
     "Sources/Network/Transport",
-    ["Certificates", "Crypto", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+    ["Basics", "Certificates", "Crypto", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
   // `TCPProxy`, on epoll.
   library(
-    "Sources/Network/Proxy", ["CLinux", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
+    "Sources/Network/Proxy",
+    ["Basics", "CLinux", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "NIOTLS"]),
   // etcd's gRPC calls and HTTP pages. Never knows Raft, only an `EtcdBackend`.
   library(
     "Sources/Network/EtcdAPI",
     [
-      "Datastore", "Monitoring", "NIOCore", "NIOHPACK", "NIOHTTP1", "NIOHTTP2", "NIOPosix",
-      "NIOSSL",
+      "Basics", "Datastore", "Monitoring", "NIOCore", "NIOHPACK", "NIOHTTP1", "NIOHTTP2",
+      "NIOPosix", "NIOSSL",
     ]),
 
   // MARK: Node: what the agent and the commands know of a node.
@@ -237,8 +238,8 @@ let layers: [Target] = [
   library(
     "Sources/Node/DatastoreNode",
     [
-      "Datastore", "DatastoreStorage", "EtcdAPI", "Monitoring", "Raft", "Replication", "Logging",
-      "NIOCore", "NIOPosix",
+      "Basics", "Datastore", "DatastoreStorage", "EtcdAPI", "Monitoring", "Raft", "Replication",
+      "Logging", "NIOCore", "NIOPosix",
     ]),
   // An operator's programs, and files for joining nodes. Never knows the agent, only a
   // `HookLogSource`.
@@ -288,8 +289,8 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/ControllerLoop",
     [
-      "ControllerKit", "KubernetesClient", "KubernetesObjects", "Membership", "NodeControllers",
-      "PlainText", "Platform", "Projections", "Replication", "Logging",
+      "Basics", "ControllerKit", "KubernetesClient", "KubernetesObjects", "Membership",
+      "NodeControllers", "PlainText", "Platform", "Projections", "Replication", "Logging",
     ]),
   // Runs the programs of Kubernetes (`Supervisor`). Never knows the log, the datastore or an
   // object, only a `ComponentHost`.
@@ -333,7 +334,7 @@ let layers: [Target] = [
       "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "Datastore",
       "Distribution", "KubernetesClient", "KubernetesObjects", "Membership", "NodeControllers",
       "NodeFiles", "NodeOptions", "PlainText", "Platform", "Projections", "Proxy", "Transport",
-      "Logging", "NIOCore",
+      "VolumeRules", "Logging", "NIOCore",
     ]),
   // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
   // another feature.
@@ -345,7 +346,7 @@ let layers: [Target] = [
       "Platform", "Projections", "VolumeRules", "Volumes", "Logging", "NIOCore",
     ]),
   library(
-    "Sources/Agent/SiteFeature",
+    "Sources/Agent/IngressFeature",
     [
       "AgentAPI", "Basics", "Certificates", "ControllerKit", "EventHistory", "IngressRules",
       "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions",
@@ -355,9 +356,9 @@ let layers: [Target] = [
     "Sources/Agent/NetworkFeature",
     [
       "AddOnControllers", "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop",
-      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles",
-      "NodeKit", "NodeOptions", "Platform", "PodNetwork", "Probes", "Projections", "Logging",
-      "NIOCore",
+      "KubernetesClient", "KubernetesObjects", "LoadBalancerRules", "Membership", "NetworkPolicies",
+      "NodeFiles", "NodeKit", "NodeOptions", "Platform", "PodNetwork", "Probes", "Projections",
+      "Logging", "NIOCore",
     ]),
   library(
     "Sources/Agent/SoftwareFeature",
@@ -368,16 +369,16 @@ let layers: [Target] = [
   library(
     "Sources/Agent/ObjectHistoryFeature",
     [
-      "AgentAPI", "Basics", "Datastore", "EventHistory", "Hooks", "Membership", "NodeFiles",
-      "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform", "Projections", "Reports",
-      "Volumes", "Logging",
+      "AgentAPI", "Basics", "ControllerKit", "Datastore", "EventHistory", "Hooks", "Membership",
+      "NodeFiles", "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform",
+      "Projections", "Reports", "Volumes", "Logging",
     ]),
   // The acts of a node's life, each with its rules, steps and messages. Never knows `RunningNode`.
   library(
     "Sources/Agent/Lifecycle",
     [
-      "AgentAPI", "Basics", "Membership", "NodeChanges", "NodeFiles", "NodeOptions", "PlainText",
-      "Platform", "Projections", "Schema", "Logging",
+      "AgentAPI", "Basics", "Controllers", "Membership", "NodeChanges", "NodeFiles", "NodeOptions",
+      "PlainText", "Platform", "Projections", "Schema", "Logging",
     ]),
   // A running `ControlPlane` or `WorkerNode`, and `RunningNode`, which says which it is.
   library(
@@ -396,10 +397,10 @@ let layers: [Target] = [
     [
       "AddOnControllers", "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit",
       "ControllerLoop", "DatastoreNode", "Distribution", "EventHistory", "EventLog", "Hooks",
-      "IngressRules", "KubernetesClient", "KubernetesObjects", "Lifecycle", "LoadBalancerRules",
-      "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeControllers", "NodeFiles",
-      "NodeKit", "NodeOptions", "NodeRuntime", "PlainText", "Platform", "PodNetwork", "Projections",
-      "Proxy", "Raft", "Replication", "Reports", "Schema", "SiteFeature", "SoftwareFeature",
+      "IngressFeature", "IngressRules", "KubernetesClient", "KubernetesObjects", "Lifecycle",
+      "LoadBalancerRules", "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeControllers",
+      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "PlainText", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
       "StorageFeature", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
@@ -419,11 +420,11 @@ let layers: [Target] = [
     "Sources/Agent/NodeServices",
     [
       "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit", "ControllerLoop",
-      "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "KubernetesClient",
-      "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership", "NetworkFeature",
-      "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
-      "ObjectHistoryFeature", "Platform", "PodNetwork", "Projections", "Proxy", "Replication",
-      "Schema", "SiteFeature", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
+      "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "IngressFeature",
+      "KubernetesClient", "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership",
+      "NetworkFeature", "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "ObjectHistoryFeature", "Platform", "PodNetwork", "Projections", "Proxy",
+      "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
       "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
@@ -532,7 +533,7 @@ let laws: [Target] = [
   tests(
     "Tests/Core/MembershipTests", ["Basics", "Membership", "PlainText", "Raft"],
     exclude: ["RolePolicyOracleTests.swift"]),
-  tests("Tests/Core/MonitoringTests", ["Monitoring"]),
+  tests("Tests/Core/MonitoringTests", ["Basics", "Monitoring"]),
   tests(
     "Tests/Core/NetworkPoliciesTests",
     ["Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "PlainText", "Raft"]),
@@ -552,8 +553,8 @@ let laws: [Target] = [
     exclude: ["Shim"]),
   tests(
     "Tests/Storage/DatastoreStorageTests",
-    ["Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication"]),
-  tests("Tests/Storage/EventLogTests", ["EventLog", "LMDB", "Raft"]),
+    ["Basics", "Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication"]),
+  tests("Tests/Storage/EventLogTests", ["Basics", "EventLog", "LMDB", "Raft"]),
   tests(
     "Tests/Storage/EventHistoryTests",
     [
@@ -567,15 +568,19 @@ let laws: [Target] = [
   tests(
     "Tests/Network/EtcdAPITests",
     [
-      "Allocations", "Datastore", "DatastoreCopy", "DatastoreNode", "EtcdAPI", "EtcdTestClient",
-      "Monitoring", "Raft", "Replication", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix",
+      "Allocations", "Basics", "Datastore", "DatastoreCopy", "DatastoreNode", "EtcdAPI",
+      "EtcdTestClient", "Monitoring", "Raft", "Replication", "Logging", "NIOCore", "NIOHTTP1",
+      "NIOPosix",
     ]),
   library(
     "Tests/Network/EtcdTestClient",
     ["Datastore", "EtcdAPI", "NIOCore", "NIOHPACK", "NIOHTTP2", "NIOPosix"]),
   tests(
     "Tests/Network/TransportTests",
-    ["Certificates", "Platform", "Proxy", "Transport", "NIOCore", "NIOPosix", "NIOSSL", "X509"]),
+    [
+      "Basics", "Certificates", "Platform", "Proxy", "Transport", "NIOCore", "NIOPosix", "NIOSSL",
+      "X509",
+    ]),
   tests(
     "Tests/Node/NodeTests",
     [
@@ -610,10 +615,10 @@ let laws: [Target] = [
     [
       "AgentAPI", "AgentServer", "Basics", "Certificates", "Components", "ControllerKit",
       "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Hooks",
-      "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature", "NetworkPolicies",
-      "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime",
-      "NodeServices", "ObjectHistoryFeature", "PlainText", "Platform", "PodNetwork", "Probes",
-      "Projections", "Raft", "Replication", "Reports", "Schema", "SiteFeature", "SoftwareFeature",
+      "IngressFeature", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
+      "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
+      "NodeRuntime", "NodeServices", "ObjectHistoryFeature", "PlainText", "Platform", "PodNetwork",
+      "Probes", "Projections", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
       "StorageFeature", "Volumes", "WorkerProxy", "Logging", "NIOCore",
     ]),
   tests(

@@ -193,14 +193,15 @@ final class Roles: RoleHost {
     if agent.file.departed != nil || agent.settings.isArbiter {
       await removePods()
     }
-    guard let node = agent.componentNode, let folder = agent.settings.kubernetes else {
+    guard let node = agent.componentNode, let programDirectory = agent.settings.kubernetes else {
       return besideComponents.start(services.withoutComponents())
     }
     do { try await KernelDefaults(agent.directory).note() } catch {
       agent.logger.warning("a purge will not put back all of the kernel's settings: \(error)")
     }
     let supervisor = Supervisor(
-      node, folder: folder, prerequisites: Prerequisites(), host: ComponentCluster(agent),
+      node, directory: programDirectory, prerequisites: Prerequisites(),
+      host: ComponentCluster(agent),
       group: agent.httpGroup, logger: agent.logger)
     if let release = await supervisor.release { agent.setKubernetesRelease(release) }
     await supervisor.begin()

@@ -3,6 +3,7 @@
 // Whatever may hang, like a disk, is waited for only as long as a scrape can take.
 
 import AgentAPI
+import Basics
 import Components
 import ControllerKit
 import ControllerLoop
@@ -29,7 +30,7 @@ struct AgentMetrics: Sendable {
   let agent: RunningNode
 
   /// How long a scrape waits for the disk, and for the datastore.
-  private static let patience = Duration.seconds(1)
+  private static let timeout = Duration.seconds(1)
 
   /// Returns a page for Prometheus.
   func response() async -> Response {
@@ -70,7 +71,7 @@ struct AgentMetrics: Sendable {
 
   private func addFiles(to page: inout MetricsPage) async {
     let directory = agent.directory
-    let found = await TimeLimit.runBlocking(Self.patience, for: "the disks") {
+    let found = await TimeLimit.runBlocking(Self.timeout, for: "the disks") {
       let spaces = directory.disks.compactMap(DiskSpace.init(at:))
       return (spaces.min { $0.free < $1.free }, directory.certificateEnds)
     }
@@ -83,7 +84,7 @@ struct AgentMetrics: Sendable {
     page.add(
       "muster_certificate_expiry_timestamp_seconds", .gauge,
       "When the certificates end that this node has for the Kubernetes API, since 1970.",
-      ends.map { (["certificate": $0.name], $0.end) })
+      ends.map { (["certificate": $0.name], $0.end.seconds) })
   }
 
   private func addHooks(to page: inout MetricsPage) {
@@ -105,7 +106,7 @@ struct AgentMetrics: Sendable {
 
   private func addComponents(to page: inout MetricsPage) async {
     guard let supervisor = agent.supervisor.value,
-      let rows = await TimeLimit.run(Self.patience, { await supervisor.answer.components })
+      let rows = await TimeLimit.run(Self.timeout, { await supervisor.answer.components })
     else { return }
     page.add(
       "muster_component_ready", .gauge, "Whether a Kubernetes component that muster runs is ready.",
@@ -117,7 +118,7 @@ struct AgentMetrics: Sendable {
 
   /// Whether each condition fails, by its id and its subject.
   private var boardConditions: [[String]: Bool] {
-    let now = agent.board.clock.time
+    let now = agent.board.clock.now
     return Dictionary(
       agent.board.conditions.map { ([$0.id, $0.subject], $0.failure(at: now) != nil) },
       uniquingKeysWith: { $0 || $1 })
@@ -209,7 +210,7 @@ struct AgentMetrics: Sendable {
       "Events that another control-plane node lacks. Only the leader tells this.",
       peers.compactMap { row in row.lag.map { (["peer": row.name], $0) } })
     let offsets: [(MetricsPage.Labels, Double)] =
-      clockOffset.map { [(MetricsPage.Labels(), Double($0) / 1000)] } ?? []
+      clockOffset.map { [(MetricsPage.Labels(), Double($0.wholeMilliseconds) / 1000)] } ?? []
     page.add(
       "muster_clock_offset_seconds", .gauge,
       "How far this node's clock is ahead of the median of the voters' clocks.", offsets)
@@ -252,7 +253,7 @@ struct AgentMetrics: Sendable {
     let log = node.log
     // A size that cannot be read in time is left off the page.
     let space: LogSpace? =
-      await TimeLimit.runBlocking(Self.patience, for: "the log's size") { try? log.space() } ?? nil
+      await TimeLimit.runBlocking(Self.timeout, for: "the log's size") { try? log.space() } ?? nil
     guard let space else { return }
     page.add("muster_log_size_bytes", .gauge, "The size of the log of events.", space.used)
     page.add(
@@ -304,7 +305,7 @@ struct AgentMetrics: Sendable {
     async let surveyed = DatastoreQueries(agent).datastoreCondition(node)
     // A datastore that does not answer in time shows as not running.
     let condition: DatastoreMember.Condition? =
-      await TimeLimit.run(Self.patience) {
+      await TimeLimit.run(Self.timeout) {
         try? await datastore.condition()
       } ?? nil
     page.add(

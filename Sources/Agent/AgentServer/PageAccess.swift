@@ -4,22 +4,23 @@
 //
 // Invariant: a session allows reading only, and only for the cluster that it was opened for.
 
+import Basics
 import Crypto
 
-/// Unused links and open sessions. Times are monotonic nanoseconds.
+/// Unused links and open sessions.
 struct PageAccess: Sendable {
-  /// The lifetime of a link in nanoseconds.
-  static let linkLifetime: UInt64 = 300 * 1_000_000_000
-  /// The lifetime of a session in nanoseconds.
-  static let sessionLifetime: UInt64 = 12 * 3600 * 1_000_000_000
+  /// The lifetime of a link.
+  static let linkLifetime = Duration.seconds(300)
+  /// The lifetime of a session.
+  static let sessionLifetime = Duration.seconds(12 * 3600)
 
   private struct Grant: Sendable {
     var secret: SHA256Digest
     var cluster: String
-    var end: UInt64
+    var end: Instant
 
     /// Digests are compared in constant time.
-    func matches(_ asked: SHA256Digest, _ cluster: String, _ now: UInt64) -> Bool {
+    func matches(_ asked: SHA256Digest, _ cluster: String, _ now: Instant) -> Bool {
       secret == asked && self.cluster == cluster && now < end
     }
   }
@@ -27,14 +28,14 @@ struct PageAccess: Sendable {
   private var sessions: [Grant] = []
 
   /// Adds a link. Only the newest sixteen remain valid.
-  mutating func add(link secret: String, cluster: String, now: UInt64) {
+  mutating func add(link secret: String, cluster: String, now: Instant) {
     links = links.filter { now < $0.end }.suffix(15)
     links.append(Grant(secret: Self.digest(secret), cluster: cluster, end: now + Self.linkLifetime))
   }
 
   /// Exchanges a link for a session. The link becomes invalid even if it has expired.
   /// - Returns: whether the session was opened.
-  mutating func open(session: String, link secret: String, cluster: String, now: UInt64) -> Bool {
+  mutating func open(session: String, link secret: String, cluster: String, now: Instant) -> Bool {
     let digest = Self.digest(secret)
     guard let index = links.firstIndex(where: { $0.secret == digest }) else { return false }
     guard links.remove(at: index).matches(digest, cluster, now) else { return false }
@@ -45,7 +46,7 @@ struct PageAccess: Sendable {
   }
 
   /// Returns whether the session is open.
-  func admits(session: String, cluster: String, now: UInt64) -> Bool {
+  func admits(session: String, cluster: String, now: Instant) -> Bool {
     let digest = Self.digest(session)
     return sessions.contains { $0.matches(digest, cluster, now) }
   }

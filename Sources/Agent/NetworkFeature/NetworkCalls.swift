@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 import KubernetesClient
 import Logging
@@ -45,11 +46,13 @@ struct NetworkCalls: FeatureOperation {
     try await tunnel.followFirewall()
     let alone = "\(node.address)/\(node.address.isIPv6 ? 128 : 32)"
     let address = tunnel.isTaken ? alone : ThisMachine.withPrefix(node.address)
-    var wish = NodeRange(node: id, number: nil, address: address)
-    guard wish.address != known?.address else { return }
+    var desiredRange = NodeRange(node: id, number: nil, address: address)
+    guard desiredRange.address != known?.address else { return }
     // A Node from before the network keeps its range.
-    if known == nil { wish.number = try await podRange(of: components).flatMap(ranges.number) }
-    try await agent.append(.rangeAssigned(wish), actor: settings.name)
+    if known == nil {
+      desiredRange.number = try await podRange(of: components).flatMap(ranges.number)
+    }
+    try await agent.append(.rangeAssigned(desiredRange), actor: settings.name)
   }
 
   private func podRange(of components: any ComponentAccess) async throws -> AddressRange? {

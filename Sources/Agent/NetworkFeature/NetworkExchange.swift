@@ -6,7 +6,7 @@ import PodNetwork
 /// What the keeper of the pods' network, the follower of the ranges and the probe tell each other.
 final class NetworkExchange: Sendable {
   /// What the probe asks of the keeper.
-  struct Orders {
+  struct ProbeRequests {
     /// Whether to compare everything with the kernel now.
     var repair = false
     var mtu: Int?
@@ -33,8 +33,8 @@ final class NetworkExchange: Sendable {
 
   /// One for each family; none while the probes have no places.
   let networks = Shared<[ProbedNetwork]>([])
-  let orders = Shared(Orders())
-  /// The same networks, while the probes' port is open.
+  let probeRequests = Shared(ProbeRequests())
+  /// A copy of `networks` while the probes' port is open.
   let answering = Shared<[ProbedNetwork]>([])
 
   /// Returns whether the probes of a node should get through to this one.

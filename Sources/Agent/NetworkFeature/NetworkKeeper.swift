@@ -1,3 +1,4 @@
+import Basics
 import Components
 import Membership
 import NodeFiles
@@ -22,13 +23,13 @@ struct NetworkKeeper: Keeper {
 
   /// What the settings of one version ask for.
   private var version: UInt64?
-  private var wish: NetworkSpec?
+  private var spec: NetworkSpec?
   /// Nil until the machine is known to be fit for that.
   private var network: NodeNetwork?
   /// The last one that was given up, and not removed.
   private var former: NodeNetwork?
   private var notices: RouteNotices?
-  private var nextRepair = Duration.zero
+  private var nextRepair = Instant.zero
 
   init(node: NodeID, cluster: String, components: any ComponentAccess, shared: NetworkExchange) {
     self.node = node
@@ -49,8 +50,8 @@ struct NetworkKeeper: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     do {
       try await followSettings()
-      guard let wish else { return pass.skip() }
-      let problem = try await keep(wish, &pass)
+      guard let spec else { return pass.skip() }
+      let problem = try await keep(spec, &pass)
       if let problem { pass.report(alert(about: problem, on: pass.node)) }
       note(problem)
     } catch {
@@ -70,13 +71,13 @@ struct NetworkKeeper: Keeper {
   private mutating func followSettings() async throws {
     let current = components.changes.version
     guard current != version else { return }
-    let demand = await components.networkDemand
-    if case let new = try await demand.wish(), new != wish {
-      wish = new
+    let requirements = await components.networkRequirements
+    if case let new = try await requirements.spec(), new != spec {
+      spec = new
       shared.replaceFeed(by: nil)
       former = exchange(&network, with: nil) ?? former
     }
-    if demand.isWanted == false {
+    if requirements.isWanted == false {
       try await former?.remove()
       former = nil
       try await NodeNetwork.remove(from: directory)
@@ -86,24 +87,24 @@ struct NetworkKeeper: Keeper {
   }
 
   /// Returns what only the operator can mend.
-  private mutating func keep(_ wish: NetworkSpec, _ pass: inout KeeperPass) async throws -> String?
+  private mutating func keep(_ spec: NetworkSpec, _ pass: inout KeeperPass) async throws -> String?
   {
     if network == nil {
       pass.again(after: Self.obstacleInterval)
-      if let obstacle = try await NodeNetwork.obstacle(wish.plugins, in: directory) {
+      if let obstacle = try await NodeNetwork.obstacle(spec.plugins, in: directory) {
         return obstacle
       }
-      let new = try NodeNetwork(wish, of: node, in: cluster, directory)
+      let new = try NodeNetwork(spec, of: node, in: cluster, directory)
       network = new
       notices = RouteNotices(isIPv6: components.node.isIPv6)
       nextRepair = .zero
-      shared.replaceFeed(by: NetworkExchange.Feed(wish.ranges, after: new.table))
+      shared.replaceFeed(by: NetworkExchange.Feed(spec.ranges, after: new.table))
     }
     pass.again(after: Self.noticeInterval)
 
-    let orders = shared.orders.replace(by: NetworkExchange.Orders())
-    if let mtu = orders.mtu { network?.limitPackets(to: mtu) }
-    if takeNotices() || orders.repair { nextRepair = .zero }
+    let probeRequests = shared.probeRequests.replace(by: NetworkExchange.ProbeRequests())
+    if let mtu = probeRequests.mtu { network?.limitPackets(to: mtu) }
+    if takeNotices() || probeRequests.repair { nextRepair = .zero }
     while let change = shared.feed.value?.pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() })
     {
       try await network?.apply(change)
@@ -111,11 +112,11 @@ struct NetworkKeeper: Keeper {
       // The routes that this change has deleted need no repair.
       _ = takeNotices()
     }
-    if pass.clock.time >= nextRepair {
+    if pass.clock.now >= nextRepair {
       try await network?.repair()
       shared.networks.replace(by: network?.probed ?? [])
       nextRepair =
-        pass.clock.time + (network?.conflict == nil ? Self.repairInterval : Self.obstacleInterval)
+        pass.clock.now + (network?.conflict == nil ? Self.repairInterval : Self.obstacleInterval)
     }
     return network?.conflict
   }

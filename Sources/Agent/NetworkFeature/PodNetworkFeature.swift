@@ -46,14 +46,14 @@ package struct PodNetworkFeature: AgentFeature {
       logger: agent.logger)
     let own: [any Keeper] = [
       PodStartProbe(
-        demand: { await components.probeDemand }, waitingPods: pods.withoutSandbox,
+        probeTargets: { await components.probeTargets }, waitingPods: pods.withoutSandbox,
         endWatch: pods.stop, signals: [components.readiness]),
       PodNetworkProbe(
         components: components, calls: calls,
         pod: SystemProbeSender(in: ProbeNamespaces.pod, clock: agent.clock), machine: machine,
         ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine),
         balancers: LocalLoadBalancers(agent),
-        visitor: LoadBalancerProbe(
+        loadBalancerProbe: LoadBalancerProbe(
           name: components.node.name,
           outside: SystemProbeSender(in: ProbeNamespaces.outside, clock: agent.clock))),
     ]

@@ -11,7 +11,7 @@ package final class ChangeLock: Sendable {
     case join(digest: String?)
     case move(toCluster: String)
     case start, leave, departure, promotion, demotion, arbiter, recovery, following, rejoin,
-      authority, programs
+      caRotation, programs
 
     var noun: String {
       switch self {
@@ -21,7 +21,7 @@ package final class ChangeLock: Sendable {
       case .arbiter: "a change of role"
       case .programs: "the start of Kubernetes"
       case .following: "the change to a recovered cluster"
-      case .authority: "a change of the Kubernetes CA"
+      case .caRotation: "a change of the Kubernetes CA"
       case .leave, .departure, .promotion, .demotion, .recovery, .rejoin: "a \(self)"
       }
     }

@@ -2,8 +2,9 @@
 // end well in this one.
 //
 // Nothing is rolled back. If power fails, the next start does two things before a role runs:
-//   1. `Daemon.run` has `InitialNodeFiles.settle` move a complete `identity.new` or `log.new` into place.
-//   2. `Daemon.start` runs the plan of `NodeChange.interrupted` again: a `join.json` with an answer
+//   1. `Daemon.run` has `InitialNodeFiles.settle` move a complete `identity.new` or `log.new` into
+//   place. 2. `Daemon.start` runs the plan of `NodeChange.interrupted` again: a `join.json` with an
+//   answer
 //      or a `leave.json` with `departed`, which are the points of no return. Without these, the old
 //      role starts, and `IntentSettler` asks the cluster what became of the request.
 // Other changes have no such file. Before their commit they have not happened: peers repeat their
@@ -77,18 +78,18 @@ extension NodeChange {
       return ChangePlan(
         purpose: "go on in the new role", preparation: [.commit],
         steps: serves ? [.role(.restartKubernetes), .role(.announce)] : [])
-    case .programs(let folder):
+    case .programs(let path):
       return ChangePlan(
-        purpose: "start Kubernetes", preparation: [.usePrograms(folder)],
+        purpose: "start Kubernetes", preparation: [.usePrograms(path)],
         steps: file.role == .worker ? stop + start : [.role(.restartKubernetes), .role(.announce)])
     case .promise: return ChangePlan(purpose: "agree to a recovery", preparation: [.commit])
     case .address: return ChangePlan(purpose: "save the address", preparation: [.optional(.commit)])
     case .recovery(let log): return Self.recovery(log, file, directory)
     case .following(let mark, let answer): return Self.following(mark, answer, file, directory)
-    case .newAuthority(let authority, let stage):
+    case .newCA(let ca, let stage):
       return ChangePlan(
         purpose: "serve with the new Kubernetes CA",
-        preparation: [.replaceAuthority(authority, archivesRetired: stage == .finished)],
+        preparation: [.replaceCA(ca, archivesRetired: stage == .finished)],
         steps: (stage == .finished ? [.role(.outdateBackups)] : []) + [
           .log("the Kubernetes CA changes", ["stage": "\(stage.name)"]), .role(.restartServers),
         ])
@@ -108,12 +109,12 @@ extension NodeChange {
     if isInOldCluster {
       // This node has promised nothing in the datastore of its new cluster.
       steps += [
-        .archiveOwnCluster(file.cluster, newAuthority: answer.kubernetesCA), .removeAuthority,
+        .archiveOwnCluster(file.cluster, newCA: answer.kubernetesCA), .removeCA,
         .remove(directory.datastoreMark), .remove(directory.datastoreDoubt),
       ]
     }
     if isInOldCluster, !hasNewKey { steps += [.role(.removePods)] }
-    if let folder = intent.programs { steps += [.usePrograms(folder)] }
+    if let path = intent.programs { steps += [.usePrograms(path)] }
     steps += [.storeMembership(answer)]
     steps += [
       intent.worker
@@ -147,10 +148,10 @@ extension NodeChange {
       steps += [
         .archiveLog(
           of: intent.cluster, before: intent.change ?? .leave,
-          keepsAuthority: intent.keepsAuthority == true),
+          keepsCA: intent.keepsCA == true),
         .remove(directory.workerState), .remove(directory.joinIntent),
         .remove(directory.kubeconfig), .remove(directory.provider),
-        .removeAuthority, .removeTree(directory.received),
+        .removeCA, .removeTree(directory.received),
         .removeIdentity(directory.newIdentity), .formCluster(identity: directory.newIdentity),
         .commitIdentity, .removeIdentity(directory.identity),
       ]
@@ -194,7 +195,7 @@ extension NodeChange {
           "the cluster was recovered: this node archives its log, and fetches everything again",
           ["index": "\(mark.index)"]),
         .role(.saveWaitingHooks), .role(.stopNode(keepsKubernetes: true)),
-        .storeMembership(answer, withAuthority: false),
+        .storeMembership(answer, withCA: false),
         .archiveLog(of: file.cluster, before: .recovery), .useNewLog,
         .remove(directory.datastoreMark), .remove(directory.datastoreDoubt),
         .recordForHooks(.role(since: mark.index)), .commit, .role(.startNode), .role(.announce),

@@ -43,13 +43,13 @@ struct ChangeRun {
     case .settle: try InitialNodeFiles.settle(directory)
     case .remove(let path): try directory.remove(path)
     case .removeTree(let path): try directory.removeTree(path)
-    case .removeIdentity(let folder): try InitialNodeFiles.removeIdentity(folder, directory)
+    case .removeIdentity(let path): try InitialNodeFiles.removeIdentity(path, directory)
     case .removeNewLog: try directory.removeNewLog()
     case .requireRoomToArchive: try directory.requireRoomToArchive()
-    case .archiveLog(let cluster, let cause, let keepsAuthority):
+    case .archiveLog(let cluster, let cause, let keepsCA):
       archivedLog = try directory.archiveLog(
-        of: cluster, before: cause, keepsAuthority: keepsAuthority)
-    case .archiveOwnCluster(let cluster, let authority): try archiveOwnCluster(cluster, authority)
+        of: cluster, before: cause, keepsCA: keepsCA)
+    case .archiveOwnCluster(let cluster, let ca): try archiveOwnCluster(cluster, ca)
     case .createEmptyLog(let unlessLog):
       if unlessLog, directory.hasContent(directory.log) { return }
       try directory.removeTree(directory.newLog)
@@ -70,11 +70,11 @@ struct ChangeRun {
       intent?.revision = revision
       try intent?.save(directory)
       datastore = .awaitsCopy(after: revision)
-    case .formCluster(let folder):
-      try InitialNodeFiles.form(try next, settings, identity: folder, datastore: datastore)
+    case .formCluster(let path):
+      try InitialNodeFiles.form(try next, settings, identity: path, datastore: datastore)
     case .fill(let fill): try fill()
-    case .storeMembership(let answer, let withAuthority):
-      if withAuthority, let certificate = answer.kubernetesCA {
+    case .storeMembership(let answer, let withCA):
+      if withCA, let certificate = answer.kubernetesCA {
         try KubernetesFiles(directory).store(certificate: certificate, key: answer.kubernetesKey)
       }
       try StoredIntroductions(members: answer.members, chain: answer.introductions).save(directory)
@@ -82,26 +82,26 @@ struct ChangeRun {
     case .storeWorkerState(let bytes):
       try directory.write(try bytes(), to: directory.workerState)
       try ProxyArguments.writeDefaults(directory)
-    case .usePrograms(let folder): try directory.usePrograms(folder)
-    case .removeAuthority: try KubernetesFiles(directory).remove()
-    case .replaceAuthority(let new, let archivesRetired):
-      if archivesRetired { try archiveAuthorities(except: new) }
+    case .usePrograms(let path): try directory.usePrograms(path)
+    case .removeCA: try KubernetesFiles(directory).remove()
+    case .replaceCA(let new, let archivesRetired):
+      if archivesRetired { try archiveCAs(except: new) }
       try KubernetesFiles(directory).replace(by: new)
     case .recordForHooks(let record): try record.store(for: try next, directory)
     }
   }
 
-  private func commit(into folder: String, _ isOptional: Bool) throws {
-    try runner.commit(into: folder, directory, isOptional: isOptional) {
+  private func commit(into path: String, _ isOptional: Bool) throws {
+    try runner.commit(into: path, directory, isOptional: isOptional) {
       try change.applied(to: $0, settings, keptRevision: keptRevision)
     }
   }
 
-  private func archiveOwnCluster(_ cluster: String, _ newAuthority: String?) throws {
+  private func archiveOwnCluster(_ cluster: String, _ newCA: String?) throws {
     // An operator may have put the new cluster's CA here. A worker must not keep its key.
-    let authority = try KubernetesFiles(directory).authorityPEM()?.certificate
-    let isOwn = authority.map { !Self.haveCommonCertificate($0, newAuthority) } ?? false
-    let path = try directory.archiveLog(of: cluster, before: .join, keepsAuthority: isOwn)
+    let ca = try KubernetesFiles(directory).caPEM()?.certificate
+    let isOwn = ca.map { !Self.haveCommonCertificate($0, newCA) } ?? false
+    let path = try directory.archiveLog(of: cluster, before: .join, keepsCA: isOwn)
     if case .join(let intent, _) = change, intent.isUnused == true { return }
     guard let path else { return }
     report(ProgressLine(progress: "note: the data of this node's previous cluster is in \(path)"))
@@ -134,13 +134,13 @@ struct ChangeRun {
     }
   }
 
-  /// Copies the authorities that this node gives up to `archive/`. The new key stays out of it.
-  private func archiveAuthorities(except new: KubernetesCA) throws {
-    let own = try KubernetesFiles(directory).authority()
+  /// Copies the CAs that this node gives up to `archive/`. The new key stays out of it.
+  private func archiveCAs(except new: KubernetesCA) throws {
+    let own = try KubernetesFiles(directory).ca()
     for retired in own.parts where retired.fingerprint != new.fingerprint {
-      let folder = directory.newArchivePath("ca-retired")
-      try directory.write(Array(retired.privateKeyPEM.utf8), to: folder + "/ca.key")
-      try directory.write(Array(retired.certificatePEM.utf8), to: folder + "/ca.crt")
+      let path = directory.newArchivePath("ca-retired")
+      try directory.write(Array(retired.privateKeyPEM.utf8), to: path + "/ca.key")
+      try directory.write(Array(retired.certificatePEM.utf8), to: path + "/ca.crt")
     }
   }
 }

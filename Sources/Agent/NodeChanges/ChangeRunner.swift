@@ -22,7 +22,7 @@ package final class ChangeRunner: Sendable {
   /// - Parameters:
   ///   - host: nil if no agent runs.
   ///   - afterStep: lets a test end the run as a crash would, by returning false.
-  /// - Returns: the folder in `archive/` with the old log; nil if there was nothing to keep.
+  /// - Returns: the directory in `archive/` with the old log; nil if there was nothing to keep.
   @discardableResult
   package func run(
     _ change: NodeChange, _ settings: AgentSettings, on host: (any RoleHost)? = nil,
@@ -53,10 +53,10 @@ package final class ChangeRunner: Sendable {
     return run.archivedLog
   }
 
-  /// Edits node.json and writes it to a folder, with no other edit between the two.
+  /// Edits node.json and writes it to a directory, with no other edit between the two.
   /// - Parameter isOptional: keeps the edit in memory even if it cannot be written.
   func commit(
-    into folder: String, _ directory: DataDirectory, isOptional: Bool,
+    into path: String, _ directory: DataDirectory, isOptional: Bool,
     _ edit: (NodeFile) throws -> NodeFile
   ) throws {
     try current.withLock { file in
@@ -64,7 +64,7 @@ package final class ChangeRunner: Sendable {
       if isOptional {
         guard exchange(&file, with: new) != new else { return }
       }
-      try directory.write(try JSON.encode(new), to: folder + "/node.json")
+      try directory.write(try JSON.encode(new), to: path + "/node.json")
       file = new
     }
   }

@@ -24,9 +24,9 @@ enum ChangeStep {
   case removeNewLog
   case requireRoomToArchive
   /// Moves the log with its datastore into `archive/`.
-  case archiveLog(of: String, before: LogChange, keepsAuthority: Bool = false)
+  case archiveLog(of: String, before: LogChange, keepsCA: Bool = false)
   /// Does that before a join, with the Kubernetes CA unless it is the given one.
-  case archiveOwnCluster(String, newAuthority: String?)
+  case archiveOwnCluster(String, newCA: String?)
   /// Creates `log.new` without events, for the node that node.json is going to name.
   /// `unlessLog`: not if an earlier attempt has put a log in place.
   case createEmptyLog(unlessLog: Bool)
@@ -38,18 +38,18 @@ enum ChangeStep {
   case useNewLog
   /// Notes the revision that clients of the datastore may know in `leave.json`, for `formCluster`.
   case noteRevision
-  /// Creates keys in a folder, and `log.new` with the first events of a cluster.
+  /// Creates keys in a directory, and `log.new` with the first events of a cluster.
   case formCluster(identity: String)
   case fill(() throws -> Void)
 
   /// Stores the Kubernetes CA and the introductions of a join's answer.
-  case storeMembership(JoinAnswer, withAuthority: Bool = true)
+  case storeMembership(JoinAnswer, withCA: Bool = true)
   case storeBundle(JoinAnswer)
   case storeWorkerState(() throws -> [UInt8])
-  /// Has the node run from a folder in `programs/`.
+  /// Has the node run from a directory in `programs/`.
   case usePrograms(String)
-  case removeAuthority
-  case replaceAuthority(KubernetesCA, archivesRetired: Bool)
+  case removeCA
+  case replaceCA(KubernetesCA, archivesRetired: Bool)
   /// Tells `hooks.json` of the change before it happens, so that no crash loses its hooks.
   case recordForHooks(HookRecord)
 }

@@ -43,7 +43,7 @@ package enum InitialNodeFiles {
       if directory.exists(directory.newLog), directory.hasContent(directory.log) {
         try directory.archiveLog(
           of: try NodeFile.load(directory)?.cluster ?? "unknown", before: .newCluster,
-          keepsAuthority: directory.exists(directory.newIdentity + "/kubernetes-ca.key"))
+          keepsCA: directory.exists(directory.newIdentity + "/kubernetes-ca.key"))
       }
       try removeIdentity(directory.identity, directory)
       try directory.move(directory.newIdentity, to: directory.identity)
@@ -67,16 +67,17 @@ package enum InitialNodeFiles {
     }
   }
 
-  /// Creates a cluster with this node alone: keys in `folder`, `log.new`, and the start of its
-  /// hooks. It counts once its node.json is written.
+  /// Creates a cluster with this node alone: keys in `identityPath`, `log.new`, and the start of
+  /// its hooks. It counts once its node.json is written.
   /// - Parameter setup: what the cluster takes over from the one before it.
   static func form(
-    _ file: NodeFile, _ settings: AgentSettings, identity folder: String, datastore: FirstDatastore,
+    _ file: NodeFile, _ settings: AgentSettings, identity identityPath: String,
+    datastore: FirstDatastore,
     setup: KubernetesSetup = KubernetesSetup()
   ) throws {
     let directory = settings.dataDirectory
     let (cluster, node) = try file.identity()
-    guard let key = Digest(bytes: try NodeIdentity.loadOrCreate(in: folder).keyDigest) else {
+    guard let key = Digest(bytes: try NodeIdentity.loadOrCreate(in: identityPath).keyDigest) else {
       throw Failure("cannot form a cluster: the key has no digest")
     }
     var settings = settings
@@ -114,7 +115,7 @@ package enum InitialNodeFiles {
     do {
       try StoredDatastore.create(
         in: directory.newLog + "/datastore", for: node.rawValue, founding: index, from: old,
-        after: known, at: Timestamp.now.milliseconds, loading: objects)
+        after: known, at: .now, loading: objects)
     } catch {
       throw Failure("cannot create the datastore in \(directory.newLog): \(error)")
     }
@@ -190,9 +191,9 @@ package enum InitialNodeFiles {
 
   /// Removes an identity. node.json goes first, since an identity without it does not count.
   /// Temporary files of interrupted writes go, too.
-  static func removeIdentity(_ folder: String, _ directory: DataDirectory) throws(Failure) {
-    guard directory.exists(folder) else { return }
-    try directory.remove(folder + "/node.json")
-    try directory.removeTree(folder)
+  static func removeIdentity(_ identityPath: String, _ directory: DataDirectory) throws(Failure) {
+    guard directory.exists(identityPath) else { return }
+    try directory.remove(identityPath + "/node.json")
+    try directory.removeTree(identityPath)
   }
 }

@@ -52,7 +52,7 @@ package struct JoinIntent: Intent {
   package var limit: CommandDeadline?
   /// The id of the identity in `identity.new` that joins; nil if the node keeps its identity.
   package var node: String?
-  /// The folder with the programs that it has fetched from the cluster.
+  /// The directory with the programs that it has fetched from the cluster.
   package var programs: String?
   /// True if the node's own cluster never had objects, invitations or other members.
   package var isUnused: Bool?
@@ -88,20 +88,25 @@ package struct LeaveIntent: Intent {
   /// When the node stops asking the cluster; nil from an earlier version.
   package var limit: CommandDeadline?
   /// Whether this node may have the last copy of the Kubernetes CA's key.
-  package var keepsAuthority: Bool?
+  package var keepsCA: Bool?
   /// The change that archives the log; nil for a leave.
   package var change: LogChange?
   /// The last revision of the old datastore, noted before that is archived.
   package var revision: UInt64?
 
+  private enum CodingKeys: String, CodingKey {
+    case command, cluster, departed, index, actor, limit, change, revision
+    case keepsCA = "keepsAuthority"
+  }
+
   package init(
-    cluster: String, departed: Bool, actor: String? = nil, keepsAuthority: Bool? = nil,
+    cluster: String, departed: Bool, actor: String? = nil, keepsCA: Bool? = nil,
     change: LogChange? = nil
   ) {
     self.cluster = cluster
     self.departed = departed
     self.actor = actor
-    self.keepsAuthority = keepsAuthority
+    self.keepsCA = keepsCA
     self.change = change
   }
 }

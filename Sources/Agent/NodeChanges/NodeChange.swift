@@ -31,7 +31,7 @@ package enum NodeChange {
   case demotion(EndpointsAnswer, since: UInt64)
   /// On a worker, this takes effect with its promotion.
   case arbiter(Bool)
-  /// The node has fetched the cluster's programs into that folder.
+  /// The node has fetched the cluster's programs into that directory.
   case programs(String)
   /// This node agrees to a recovery into that incarnation, and to no other one up to it.
   case promise(UInt64, current: UInt64)
@@ -39,7 +39,7 @@ package enum NodeChange {
   case recovery(RecoveredLog)
   /// Another node has recovered the cluster, and this one is still a member.
   case following(RecoveryMark, JoinAnswer)
-  case newAuthority(KubernetesCA, CARotation.Stage)
+  case newCA(KubernetesCA, CARotation.Stage)
   /// Saves the address and the ports, for later starts without these options.
   case address
 
@@ -121,7 +121,7 @@ package enum NodeChange {
       file.ownRecovery = nil
       // The event that gave it its role may be lost, and its index used again.
       file.roleIndex = answer.index
-    case .newAuthority, .programs: break
+    case .newCA, .programs: break
     case .address: file.takeAddress(of: settings)
     }
     return file

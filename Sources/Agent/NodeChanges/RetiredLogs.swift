@@ -1,5 +1,5 @@
-// Old logs in `archive/`. A folder's name says which cluster the log is of, why it was replaced and
-// when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
+// Old logs in `archive/`. A directory's name says which cluster the log is of, why it was replaced
+// and when: `log-CLUSTER-before-rejoin-20261024T031200Z`.
 
 import Basics
 import FoundationEssentials
@@ -20,27 +20,27 @@ extension DataDirectory {
   }
 
   /// Moves the log with its datastore into `archive/`.
-  /// - Parameter keepsAuthority: whether the Kubernetes CA is copied there with its key.
-  /// - Returns: the folder; nil if there was nothing to keep.
+  /// - Parameter keepsCA: whether the Kubernetes CA is copied there with its key.
+  /// - Returns: the directory; nil if there was nothing to keep.
   @discardableResult
   func archiveLog(
-    of cluster: String, before change: LogChange, keepsAuthority: Bool = false
+    of cluster: String, before change: LogChange, keepsCA: Bool = false
   ) throws(Failure) -> String? {
     let name = "log-\(cluster)-before-\(change.rawValue)-\(Timestamp.now.compact)"
     let archived = try retire(log, as: name)
     // The archived Secrets may be encrypted with them.
-    if let archived, keepsAuthority || change == .join {
+    if let archived, keepsCA || change == .join {
 
       for name in try PathReader.names(in: settingFiles) {
         try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
       }
     }
-    guard keepsAuthority, let key = try read(kubernetes + "/ca.key") else { return archived }
-    let folder = archived ?? unusedPath("\(retiredData)/\(name)")
-    try write(key, to: folder + "/ca.key")
+    guard keepsCA, let key = try read(kubernetes + "/ca.key") else { return archived }
+    let destination = archived ?? unusedPath("\(retiredData)/\(name)")
+    try write(key, to: destination + "/ca.key")
     if let certificate = try read(kubernetes + "/ca.crt") {
-      try write(certificate, to: folder + "/ca.crt")
+      try write(certificate, to: destination + "/ca.crt")
     }
-    return folder
+    return destination
   }
 }

@@ -3,6 +3,7 @@ import AgentAPI
 import Basics
 import ControllerLoop
 import Distribution
+import IngressFeature
 import IngressRules
 import KubernetesClient
 import KubernetesObjects
@@ -13,7 +14,6 @@ import NodeRuntime
 import PlainText
 import Platform
 import Projections
-import SiteFeature
 
 /// Checks that an add-on can be turned on, and waits until it works.
 struct AddOnEnabler: NodeOperation {
@@ -45,7 +45,7 @@ struct AddOnEnabler: NodeOperation {
     return notes
   }
 
-  /// Fetches the tools that a plan needs, and asks the authority for certificates.
+  /// Fetches the tools that a plan needs, and asks the CA for certificates.
   /// - Returns: notes for the operator.
   func prepare(_ plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
     var next = cluster.setup

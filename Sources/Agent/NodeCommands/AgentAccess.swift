@@ -38,7 +38,7 @@ package struct AgentAccess: NodeAccess {
   }
 
   package func missesHeartbeats(of member: NodeID) -> Bool {
-    agent.failover.signs.withLock { $0.missesAgent(member, at: clock.time) }
+    agent.failover.signs.withLock { $0.missesAgent(member, at: clock.now) }
   }
 
   package func append(_ event: SetupEvent, actor: String, reason: String) async throws {
@@ -50,15 +50,15 @@ package struct AgentAccess: NodeAccess {
   }
 
   package func settingFile(_ digest: Digest) async throws -> [UInt8] {
-    let configuring = SettingsInstaller(agent)
-    try await configuring.fetch([digest], in: agent.controlPlane("read settings").cluster())
-    guard let bytes = configuring.files.read(digest) else {
-      throw Failure("cannot read \(configuring.files.path(digest))")
+    let installer = SettingsInstaller(agent)
+    try await installer.fetch([digest], in: agent.controlPlane("read settings").cluster())
+    guard let bytes = installer.files.read(digest) else {
+      throw Failure("cannot read \(installer.files.path(digest))")
     }
     return bytes
   }
 
-  package func beginKubernetes(from folder: String) {
-    NodeProvisioner(agent).beginKubernetes(from: folder)
+  package func beginKubernetes(from programDirectory: String) {
+    NodeProvisioner(agent).beginKubernetes(from: programDirectory)
   }
 }

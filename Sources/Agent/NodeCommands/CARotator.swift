@@ -18,7 +18,7 @@ package struct CARotator: NodeOperation {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
-  package func rotateAuthority(_ request: LocalRotation, actor: String, report: ProgressHandler)
+  package func rotate(_ request: LocalRotation, actor: String, report: ProgressHandler)
     async throws
   {
     let node = try agent.controlPlane("rotate the Kubernetes CA")
@@ -38,7 +38,7 @@ package struct CARotator: NodeOperation {
       while true {
         do {
           _ = try await CommandSubmitter(agent).append(
-            .rotateAuthority(step), id: id, actor: actor, reason: request.reason,
+            .rotateCA(step), id: id, actor: actor, reason: request.reason,
             timeout: .seconds(10))
           return
         } catch  where error.exitStatus.mayPass && !deadline.hasPassed {
@@ -65,16 +65,16 @@ package struct CARotator: NodeOperation {
     }
     var rotation = cluster.rotation.flatMap { $0.stage == .finished ? nil : $0 }
     if let begun = rotation, begun.stage == .trusted,
-      try await authority(for: begun, cluster) == nil
+      try await certificateAuthority(for: begun, cluster) == nil
     {
       // Its key was lost before any node had stored it.
       rotation = nil
     }
     if rotation == nil {
       if cluster.rotation?.stage == .finished { try await roll(cluster, nil, report) }
-      let (step, authorities) = try generateAuthority()
+      let (step, generated) = try generateCA()
       try await record(step)
-      try await adoptRotation(generated: authorities)
+      try await adoptRotation(generated: generated)
       rotation = step
     }
     if let rotation, rotation.stage == .trusted {
@@ -93,14 +93,14 @@ package struct CARotator: NodeOperation {
     Then: muster kubernetes rotate-ca --finish
     """
 
-  private func generateAuthority() throws -> (CARotation, KubernetesCA) {
-    let current = try KubernetesFiles(directory).authority()
+  private func generateCA() throws -> (CARotation, KubernetesCA) {
+    let current = try KubernetesFiles(directory).ca()
     let next = try KubernetesCA.generateSuccessor()
     guard let certificate = Digest(next.fingerprint), let previous = Digest(current.fingerprint)
     else { throw Failure("cannot rotate the CA: its certificate has no digest") }
     let step = CARotation(
       stage: .trusted, certificate: certificate, previous: previous,
-      expires: Timestamp(milliseconds: next.end * 1000))
+      expires: next.end)
     return (step, try current.trusting(next))
   }
 
@@ -148,7 +148,7 @@ package struct CARotator: NodeOperation {
   {
     for member in cluster.controlPlane {
       do {
-        _ = try await access.call(API.adoptAuthority, at: member, timeout: .seconds(360)) {
+        _ = try await access.call(API.adoptCA, at: member, timeout: .seconds(360)) {
           try await adoptRotation()
           return Nothing()
         }

@@ -132,7 +132,8 @@ package struct CommandPreviewer: NodeOperation {
     return (lines.joined(separator: "\n  "), true)
   }
 
-  /// `leave --local` must work without the control plane, so a worker names its volumes' folders.
+  /// `leave --local` must work without the control plane, so a worker names its volumes'
+  /// directories.
   private func localPreview(ofWorker target: String) -> Preview {
     var preview = Preview(text: "\(target) is a worker: it holds no vote\n", subject: target)
     guard target == settings.name else { return preview }
@@ -185,9 +186,7 @@ package struct CommandPreviewer: NodeOperation {
     }
     let report = observed.report(realAPIServers: false)
     let rows = report.nodes.rows
-    let contactTimeout = await node.driver.withReplica {
-      Int64(clamping: $0.options.livenessWindow / 1_000_000)
-    }
+    let contactTimeout = await node.driver.withReplica { $0.options.livenessWindow }
     let lastCopy =
       ["leave", "remove", "demote", "fail"].contains(verb)
       ? LastCopyRisk(of: target, in: observed.state, observed.observedHealth) : nil

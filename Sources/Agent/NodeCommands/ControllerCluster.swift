@@ -70,9 +70,9 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
         return .accepts(true)
       }
       return .accepts(await MachineFencer(agent).accepts(host, port))
-    case .readKubeletAuthority:
-      let (certificates, root) = try directory.kubeletAuthority()
-      return .authority(certificates: certificates, root: root)
+    case .readKubeletCA:
+      let (certificates, root) = try directory.kubeletCA()
+      return .ca(certificates: certificates, root: root)
     }
   }
 
@@ -84,7 +84,7 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
   private func switchOff(_ member: Member) async -> ErrandResult {
     guard let hook = FenceHook(directory) else { return .notSwitchedOff(problem: nil) }
     logger.notice("\(hook.path) is to switch \(member.name) off")
-    guard let problem = await hook.run(for: member, limit: .seconds(settings.hookTimeout)) else {
+    guard let problem = await hook.run(for: member, limit: settings.hookTimeout) else {
       return .switchedOff
     }
     logger.warning("\(hook.path) has not switched \(member.name) off: \(problem)")

@@ -37,14 +37,14 @@ package struct DatastoreQueries: NodeOperation {
     answer.misplacedFile = await node.datastore.misplacedFile
     answer.outvotedObjects = node.datastore.outvotedObjects
     let syncs = [await node.driver.meter.syncs, condition.report?.syncs]
-    let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? 0
-    answer.slowSyncMilliseconds = sync < 1_000_000_000 ? nil : Int64(sync / 1_000_000)
+    let sync = syncs.compactMap { $0?.sustained(at: MonotonicClock.now()) }.max() ?? .zero
+    answer.slowSyncMilliseconds = sync < .seconds(1) ? nil : sync.wholeMilliseconds
     let cluster = await node.cluster()
     answer.limitBytes = cluster.policy.datastoreLimitBytes
     guard let report = condition.report else { return answer }
-    answer.hangingWriteMilliseconds = report.hangingTime.map { Int64($0 / 1_000_000) }
+    answer.hangingWriteMilliseconds = report.hangingTime?.wholeMilliseconds
     answer.isDiskTooSlow = report.isDiskTooSlow ? true : nil
-    answer.leadershipMilliseconds = Int64(report.leadershipAge / 1_000_000)
+    answer.leadershipMilliseconds = report.leadershipAge.wholeMilliseconds
     answer.revision = report.revision
     answer.compactedRevision = report.compacted
     answer.keys = report.keys
@@ -148,7 +148,7 @@ package struct DatastoreQueries: NodeOperation {
   /// another cluster.
   ///
   /// Only clients without TLS can do that: they know no other node. The others use several nodes,
-  /// and a node that leaves gets another authority, which refuses their certificates. An API server
+  /// and a node that leaves gets another CA, which refuses their certificates. An API server
   /// that muster runs needs no protection: muster stops it first.
   func requireNoDatastoreClients(to change: String) async throws {
     guard agent.supervisor.value == nil, case .controlPlane(let node) = mode,

@@ -8,16 +8,16 @@ enum DiskTrial {
   private static let slowSync = Duration.seconds(2)
   private static let attempts = 3
 
-  /// Returns whether each folder has taken a write quickly.
-  static func passes(in folders: [String]) async -> Bool {
+  /// Returns whether each directory has taken a write quickly.
+  static func passes(in directories: [String]) async -> Bool {
     let verdict = await TimeLimit.runBlocking(slowSync * attempts, for: "a trial of the disk") {
-      folders.allSatisfy(passes)
+      directories.allSatisfy(passes)
     }
     return verdict == true
   }
 
-  private static func passes(in folder: String) -> Bool {
-    let path = "\(folder)/trial.\(getpid()).tmp"
+  private static func passes(in directory: String) -> Bool {
+    let path = "\(directory)/trial.\(getpid()).tmp"
     let descriptor = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { return isNoFaultOfDisk(errno) }
     defer { close(descriptor) }
@@ -32,6 +32,6 @@ enum DiskTrial {
     return false
   }
 
-  /// A missing folder and a full disk have advice of their own.
+  /// A missing directory and a full disk have advice of their own.
   private static func isNoFaultOfDisk(_ code: Int32) -> Bool { code != EIO && code != EROFS }
 }

@@ -62,11 +62,12 @@ package struct InvitationIssuer: NodeOperation {
   }
 
   /// Returns a connection string that admits one node in that role.
-  package func connectionString(for role: NodeRole, seconds: Int64, actor: String) async throws
+  package func connectionString(for role: NodeRole, lifetime: Duration, actor: String) async throws
     -> String
   {
     let request = InvitationRequest(
-      command: CommandID.generate().description, uses: 1, ttlSeconds: seconds, role: role.name,
+      command: CommandID.generate().description, uses: 1, ttlSeconds: lifetime.wholeSeconds,
+      role: role.name,
       token: nil)
     let invitation = try await invite(request, actor: actor, timeout: .seconds(10))
     let token = invitation.token ?? invitation.workerToken ?? ""

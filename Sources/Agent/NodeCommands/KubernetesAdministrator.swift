@@ -98,19 +98,19 @@ package struct KubernetesAdministrator: NodeOperation {
     guard (60...10 * 366 * 86_400).contains(request.seconds) else {
       throw Failure("a kubeconfig lasts from a minute to ten years", .usage)
     }
-    let authority = try KubernetesFiles(directory).authority()
-    let end = min(Timestamp.now.milliseconds / 1000 + request.seconds, authority.end)
+    let ca = try KubernetesFiles(directory).ca()
+    let end = min(Timestamp(seconds: Timestamp.now.seconds + request.seconds), ca.end)
     var user = KubernetesUser(
       id: Random.number(), name: request.name, role: request.role,
-      expires: Timestamp(milliseconds: end * 1000))
+      expires: end)
     let namespaces = try await namespaces(named: request.namespaces ?? [])
     user.namespaces = namespaces.map(\.fullName)
     try await SettingsInstaller(agent).append(
       .userAdded(user), actor: actor, reason: request.reason)
     await anticipate(.create, of: user)
-    let pem = try authority.certify(user.commonName, names: [], until: end)
+    let pem = try ca.certify(user.commonName, names: [], until: end)
     let text = KubernetesFiles.kubeconfig(
-      server: server, authority: authority.certificatePEM, pem: pem)
+      server: server, ca: ca.certificatePEM, pem: pem)
     let list = Self.servers(of: cluster)
     var kubeconfig = KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
     if let first = request.namespaces?.first {

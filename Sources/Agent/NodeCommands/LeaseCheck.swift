@@ -12,8 +12,8 @@ import Projections
 /// Asks whether a kube-controller-manager is at work. After a power cut, all Nodes and pods may
 /// look ready while it waits for its lease, and Services lead to the pods' old addresses.
 struct LeaseCheck: Sendable {
-  /// A holder that could not renew its lease for so many seconds has ended.
-  private static let renewalLimit: Int64 = 10
+  /// A holder that could not renew its lease for this long has ended.
+  private static let renewalLimit = Duration.seconds(10)
 
   let agent: any NodeAccess
   let components: @Sendable () async -> ComponentsAnswer?
@@ -45,7 +45,7 @@ struct LeaseCheck: Sendable {
   }
 
   static func alert(about lease: Lease, at now: Timestamp) -> Alert? {
-    let oldest = now.adding(seconds: -renewalLimit).rfc3339
+    let oldest = (now - renewalLimit).rfc3339
     guard lease.hasLapsed(since: oldest) else { return nil }
     return Alert(
       .workloads,

@@ -19,7 +19,7 @@ package struct MachineFencer: NodeOperation {
 
   package init(_ agent: RunningNode) { self.agent = agent }
 
-  private var now: Duration { .nanoseconds(MonotonicClock.now()) }
+  private var now: Instant { MonotonicClock.now() }
 
   /// Connects to the agents and kubelets of machines, and returns the milliseconds since each was
   /// last known to be alive.
@@ -40,7 +40,7 @@ package struct MachineFencer: NodeOperation {
     return signs.withLock { signs in
       members.reduce(into: [:]) { all, member in
         all[member.id.description] = signs.silence(of: member.id, at: now).map {
-          Int64($0.nanoseconds / 1_000_000)
+          $0.wholeMilliseconds
         }
       }
     }
@@ -52,7 +52,7 @@ package struct MachineFencer: NodeOperation {
   }
 
   private func connect(_ host: Host, _ port: UInt16) async throws {
-    let limit = TimeAmount.nanoseconds(Int64(OutageWatch.probeLimit.nanoseconds))
+    let limit = TimeAmount.nanoseconds(OutageWatch.probeLimit.wholeNanoseconds)
     try await ClientBootstrap(group: httpGroup).connectTimeout(limit)
       .connect(host: host.description, port: Int(port)).get().close(promise: nil)
   }
@@ -80,7 +80,7 @@ package struct MachineFencer: NodeOperation {
     let start = now
     let signs = agent.failover.signs
     let peers = OutageWatch.witnesses(in: cluster, signs.value, at: start)
-    return await withTaskGroup(of: (NodeID, [NodeID: Duration]?).self) { calls in
+    return await withTaskGroup(of: (NodeID, [NodeID: Instant]?).self) { calls in
       for peer in peers {
         calls.addTask {
           // This node notes its own signs as it finds them.
@@ -89,7 +89,7 @@ package struct MachineFencer: NodeOperation {
           }
           // A witness that fails is left out of the answers, so it confirms no silence.
           let answer = try? await call(API.survey(ids), at: peer, timeout: OutageWatch.answerLimit)
-          let times = answer?.reduce(into: [NodeID: Duration]()) { times, row in
+          let times = answer?.reduce(into: [NodeID: Instant]()) { times, row in
             if let id = NodeID(row.key) { times[id] = now - .milliseconds(max(0, row.value)) }
           }
           return (peer.id, times)
@@ -115,8 +115,8 @@ package struct MachineFencer: NodeOperation {
 
   /// Records a person's word that a machine is off, and returns a sentence about it.
   package func fence(_ request: FenceRequest, actor: String) async throws -> String {
-    let configuring = SettingsInstaller(agent)
-    let (node, cluster) = try await configuring.confirmed(to: "fence a node")
+    let installer = SettingsInstaller(agent)
+    let (node, cluster) = try await installer.confirmed(to: "fence a node")
     guard let member = cluster.node(matching: request.target), member.runs(.kubelet) else {
       throw Failure(
         "muster runs no pods on a node \(quoted(request.target)); see: muster nodes", .refused)
@@ -131,13 +131,13 @@ package struct MachineFencer: NodeOperation {
     guard outage?.fence == nil else { return "\(member.name) is fenced already.\n" }
     let silence = try await requireSilence(of: member, node, isDown: outage != nil)
     if outage == nil {
-      let since = Timestamp.now.adding(seconds: -silence.components.seconds)
+      let since = Timestamp.now - .seconds(silence.wholeSeconds)
       // The leader may have been first.
-      try? await configuring.append(.failover(.down(member.id, since: since)), actor: actor)
-      outage = try await configuring.confirmed(to: "fence a node").cluster.setup.failover.outages[
+      try? await installer.append(.failover(.down(member.id, since: since)), actor: actor)
+      outage = try await installer.confirmed(to: "fence a node").cluster.setup.failover.outages[
         member.id]
     }
-    try await configuring.append(
+    try await installer.append(
       .failover(.fenced(member.id, outage: outage?.index ?? 0)), actor: actor,
       reason: request.reason)
     let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) ?? []

@@ -36,7 +36,7 @@ package struct MemberQueries: NodeOperation {
   /// Returns the membership of a key. A worker, which has no log, asks the control plane.
   package func membershipStatus(of key: Digest) async throws -> SelfAnswer {
     if case .worker(let worker) = mode {
-      return try await worker.ask(API.standing.with(.ofKey, key))
+      return try await worker.ask(API.membershipState.with(.ofKey, key))
     }
     let directory = try agent.controlPlane("look up members").appliedState.directory
     let cluster = directory.cluster.description
@@ -67,7 +67,8 @@ package struct MemberQueries: NodeOperation {
           group.addTask {
             // Machines that are off must not delay the answer.
             let answer = await TimeLimit.run(.milliseconds(500)) {
-              try? await client.call(API.standing, at: NodeAddress(peer), timeout: .seconds(1))
+              try? await client.call(
+                API.membershipState, at: NodeAddress(peer), timeout: .seconds(1))
             }
             guard let pending = answer??.pending else { return nil }
             return NodeProblem(

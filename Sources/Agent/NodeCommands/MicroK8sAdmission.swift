@@ -114,7 +114,7 @@ package struct MicroK8sAdmission: NodeOperation {
       server.apiserver.flatMap { Address($0) }
     }
     return MicroK8sJoinReply(
-      authority: try KubernetesFiles(directory).authority().certificatePEM,
+      ca: try KubernetesFiles(directory).ca().certificatePEM,
       callbackToken: hex(Random.bytes(32)), apiserverPort: settings.apiserverAddress.port,
       kubeletArguments: arguments.map { String(decoding: $0, as: UTF8.self) }
         ?? MicroK8sJoinReply.kubeletArguments,
@@ -185,18 +185,18 @@ package struct MicroK8sAdmission: NodeOperation {
       request.use == .kubelet
       ? [holder.name, source.description]
         + (await additionalAddresses(of: holder, at: source, checked, node)).map(\.description) : []
-    let (certificate, serial) = try KubernetesFiles(directory).authority().sign(
+    let (certificate, serial) = try KubernetesFiles(directory).ca().sign(
       checked, commonName: request.use.commonName(of: holder.name),
       organizations: request.use.organizations,
       use: request.use == .kubelet ? .clientAndServer : .client,
       names: names, holder: holder.id.rawValue, random: Random.bytes(6),
-      from: now.milliseconds / 1000, seconds: Self.certificateLifetime)
+      from: Timestamp(seconds: now.seconds), lifetime: Self.certificateLifetime)
     guard let fingerprint = Basics.Digest(bytes: certificate.fingerprint) else {
       preconditionFailure("a SHA-256 value has 32 bytes")
     }
     let issued = CertificateIssued(
       node: holder.id, subject: subject, certificate: fingerprint, serial: serial,
-      expires: Timestamp(milliseconds: certificate.expires * 1000))
+      expires: certificate.expires)
     try await append(.issueCertificate(issued), by: holder.token, node) { _, message in
       failed(message)
     }
@@ -228,8 +228,8 @@ package struct MicroK8sAdmission: NodeOperation {
     }
   }
 
-  /// The lifetime of a certificate in seconds: ten years of 365 days, as in MicroK8s.
-  private static let certificateLifetime: Int64 = 3650 * 86_400
+  /// The lifetime of a certificate: ten years of 365 days, as in MicroK8s.
+  private static let certificateLifetime = Duration.seconds(3650 * 86_400)
 
   /// Submits a command and retries it under the same id until the result is known. MicroK8s's
   /// client cannot ask for the result later.

@@ -52,13 +52,13 @@ struct NodeProvisioner: NodeOperation {
   private func canConnectPods(with set: ProgramSet) async throws -> Bool {
     // A node on loopback shares its machine.
     guard !settings.address.isLoopback else { return false }
-    let plugins = try await NetworkPlugins.of(store.folder(of: set), isManaged: true)
+    let plugins = try await NetworkPlugins.of(store.path(of: set), isManaged: true)
     return try await NodeNetwork.obstacle(plugins, in: directory) == nil
   }
 
   /// Gets all that this node needs in a cluster, before it asks to join.
   /// - Parameter answer: that of a dry run.
-  /// - Returns: the folder with the programs; nil if it keeps its own.
+  /// - Returns: the directory with the programs; nil if it keeps its own.
   func prepare(
     for answer: JoinAnswer, _ connection: JoinString, as role: NodeRole, isDryRun: Bool,
     report: @escaping ProgressHandler
@@ -72,7 +72,7 @@ struct NodeProvisioner: NodeOperation {
         settings.kubernetes ?? "", isManaged: settings.takesPrograms)
       if let set {
         if set.digests[Component.containerd.rawValue] != nil { plugins = NetworkPlugins() }
-        plugins.source = set.digests["ptp"] == nil ? nil : store.folder(of: set)
+        plugins.source = set.digests["ptp"] == nil ? nil : store.path(of: set)
       }
       if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
         throw Failure("cannot join a cluster with muster's network: \(why)", .refused)
@@ -107,15 +107,15 @@ struct NodeProvisioner: NodeOperation {
     }
   }
 
-  /// Has this node run Kubernetes from a folder. The change ends the services beside the
+  /// Has this node run Kubernetes from a directory. The change ends the services beside the
   /// components, so none of them can wait for it.
-  func beginKubernetes(from folder: String) {
+  func beginKubernetes(from programDirectory: String) {
     agent.tasks.start {
       do {
         try changes.begin(.programs)
         defer { changes.end() }
         guard file.departed == nil, settings.kubernetes == nil, !isStopping else { return }
-        try await agent.apply(.programs(folder))
+        try await agent.apply(.programs(programDirectory))
       } catch {
         logger.warning("Kubernetes is not started yet: \(error)")
       }

@@ -67,15 +67,15 @@ package struct RecoveryQueries: NodeOperation {
       answer.obstacle = "the members have a quorum, and a recovery does not repair the datastore"
     }
     answer.guide = RecoveryGuide(facts)
-    if let lack = agent.acting.lackOfRoom() {
-      answer.text += "Warning: \(lack).\n"
+    if let spaceProblem = agent.acting.spaceProblem() {
+      answer.text += "Warning: \(spaceProblem).\n"
     }
     return answer
   }
 
   /// Returns what this node has, for the owner of a key.
   /// - Throws: `APIError` unless that is a control-plane node, or was one before a recovery.
-  package func holdings(for key: Digest) async throws -> NodeInventory {
+  package func inventory(for key: Digest) async throws -> NodeInventory {
     switch mode {
     case .departed: throw APIError.forbidden
     case .starting: throw APIError.busyRecovering
@@ -84,7 +84,7 @@ package struct RecoveryQueries: NodeOperation {
     case .controlPlane:
       try agent.requirePeer(key)
     }
-    return try await agent.acting.holdings()
+    return try await agent.acting.inventory()
   }
 
   /// Returns a connection string for the lost node with this key; an empty one for a check.
@@ -105,7 +105,7 @@ package struct RecoveryQueries: NodeOperation {
     }
     guard !isCheck else { return "" }
     return try await InvitationIssuer(agent).connectionString(
-      for: .controlPlane, seconds: 300, actor: member.name)
+      for: .controlPlane, lifetime: .seconds(300), actor: member.name)
   }
 }
 

@@ -33,7 +33,7 @@ package struct RolloutStepRunner: NodeOperation {
     guard agent.componentNode != nil else { return "" }
     var plan = plan
     if let set = plan.programs {
-      plan.folder = try await ProgramDistributor(access).folder(of: set)
+      plan.directory = try await ProgramDistributor(access).path(of: set)
     }
     let release = try await ComponentCluster(agent).requireSupervisor().check(plan)
     if plan.changes.contains(Setting(AddOn.dns.rawValue, "on")), file.role == .controlPlane {
@@ -78,7 +78,7 @@ package struct RolloutStepRunner: NodeOperation {
     else { return .pending }
     do {
       if let set = turn.programs.flatMap(ProgramSet.init), supervisor != nil {
-        turn.folder = try await ProgramDistributor(access).folder(of: set)
+        turn.folder = try await ProgramDistributor(access).path(of: set)
       }
       if turn.task == .reboot,
         let outcome = try await reboot(for: turn, mayBegin: request.isDrained || supervisor == nil)
@@ -102,7 +102,9 @@ package struct RolloutStepRunner: NodeOperation {
   }
 
   /// Reboots this machine once for a rollout. Returns nil once it has.
-  private func reboot(for turn: NodeSettings.Turn, mayBegin: Bool) async throws -> StepOutcome? {
+  private func reboot(for turn: NodeSettings.RolloutStep, mayBegin: Bool) async throws
+    -> StepOutcome?
+  {
     guard ServiceNotification.isRunBySystemd else {
       throw Failure("systemd does not run the agent, which would not come back")
     }

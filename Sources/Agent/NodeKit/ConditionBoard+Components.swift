@@ -1,4 +1,5 @@
 package import AgentAPI
+import Basics
 import Platform
 package import Projections
 
@@ -7,7 +8,7 @@ extension ConditionBoard {
   package var probes: ComponentsAnswer.Probes {
     let isDecided = [ConditionID.startProbe, .networkProbe].map(conditions).allSatisfy { posted in
       !posted.isEmpty
-        && posted.allSatisfy { $0.state == .holds || $0.failure(at: clock.time)?.probe != nil }
+        && posted.allSatisfy { $0.state == .holds || $0.failure(at: clock.now)?.probe != nil }
     }
     return ComponentsAnswer.Probes(
       isPending: !isDecided, failures: ownAlerts.filter { $0.probe != nil })

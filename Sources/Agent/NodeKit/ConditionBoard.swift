@@ -1,3 +1,4 @@
+import Basics
 package import Membership
 import PlainText
 package import Platform
@@ -13,10 +14,10 @@ package final class ConditionBoard: Sendable {
 
   private struct State {
     var posted: [ConditionID: [Condition]] = [:]
-    /// The same, with texts that are printable.
+    /// The posted conditions, with printable texts.
     var shown: [ConditionID: [Condition]] = [:]
     var awaited: [ConditionID: Condition] = [:]
-    var reports: [NodeID: (alerts: [Alert], at: Duration)] = [:]
+    var reports: [NodeID: (alerts: [Alert], at: Instant)] = [:]
   }
 
   package let clock: any ServiceClock
@@ -58,7 +59,7 @@ package final class ConditionBoard: Sendable {
       alert.kind = Alert.kubernetes
       return alert
     }
-    state.withLock { $0.reports[node] = shown.isEmpty ? nil : (shown, clock.time) }
+    state.withLock { $0.reports[node] = shown.isEmpty ? nil : (shown, clock.now) }
   }
 
   /// Forgets the other nodes, when this one changes its cluster or its role.
@@ -73,7 +74,7 @@ package final class ConditionBoard: Sendable {
 
   private var own: [Condition] {
     let state = state.value
-    let overdue = state.awaited.filter { $0.value.failure(at: clock.time) != nil }.mapValues {
+    let overdue = state.awaited.filter { $0.value.failure(at: clock.now) != nil }.mapValues {
       [$0.printable]
     }
     var all = state.shown.merging(overdue, uniquingKeysWith: +)
@@ -84,7 +85,7 @@ package final class ConditionBoard: Sendable {
 
   /// All conditions. Several may have one id and subject.
   package var conditions: [Condition] {
-    let now = clock.time
+    let now = clock.now
     let reported = state.withLock { state in
       state.reports = state.reports.filter { now < $0.value.at + Self.reportInterval * 3 }
       return state.reports.sorted { $0.key < $1.key }.flatMap(\.value.alerts)
@@ -110,7 +111,7 @@ package final class ConditionBoard: Sendable {
 
   /// Causes come before what may follow from them, since `status` prints the first one's fix.
   private func ranked(_ conditions: [Condition]) -> [Alert] {
-    let now = clock.time
+    let now = clock.now
     let certainFirst =
       conditions.filter { $0.unknownSince == nil } + conditions.filter { $0.unknownSince != nil }
     let byRank = Dictionary(grouping: certainFirst.compactMap { $0.failure(at: now) }) { alert in
@@ -126,8 +127,8 @@ extension Condition {
     var condition = self
     switch state {
     case .holds: break
-    case .unknown(let alert, let since, let patience):
-      condition.state = .unknown(alert.printable, since: since, patience: patience)
+    case .unknown(let alert, let since, let gracePeriod):
+      condition.state = .unknown(alert.printable, since: since, gracePeriod: gracePeriod)
     case .fails(let alert): condition.state = .fails(alert.printable)
     }
     return condition

@@ -5,7 +5,7 @@ package struct Job: Equatable, Sendable {
   /// One job runs at a time in each place, such as a volume.
   let place: String
   let cluster: String
-  /// That of the event which asks for it.
+  /// The index of the event that asks for the job.
   let index: UInt64
   /// Tells the jobs of one event apart.
   package var stage: Int = 0

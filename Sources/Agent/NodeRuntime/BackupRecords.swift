@@ -12,9 +12,9 @@ package struct BackupLedger: Codable, Sendable {
   package var cluster = ""
   /// When the newest backup was finished, in milliseconds since 1970.
   package var newest: Int64?
-  /// When the newest scheduled backup began, and its folder.
+  /// When the newest scheduled backup began, and its directory.
   package var scheduled: Int64?
-  package var folder: String?
+  package var directory: String?
   /// Why the last scheduled attempt failed.
   package var failure: String?
   /// When the newest backup that may lack changes was finished, and why it may.
@@ -23,8 +23,13 @@ package struct BackupLedger: Codable, Sendable {
   /// When a rotation last retired a Kubernetes CA on this node.
   package var caRetired: Int64?
 
+  private enum CodingKeys: String, CodingKey {
+    case cluster, newest, scheduled, failure, incomplete, doubt, caRetired
+    case directory = "folder"
+  }
+
   /// Without a schedule, a backup is overdue after a week.
-  private static let defaultLimit: Int64 = 7 * 86_400
+  private static let defaultLimit = Duration.seconds(7 * 86_400)
 
   /// Returns the content of the file; an empty ledger if there is none.
   static func load(_ directory: DataDirectory) throws(Failure) -> BackupLedger {
@@ -47,11 +52,11 @@ package struct BackupLedger: Codable, Sendable {
 
   /// Returns the time until a backup is due; nil if one is, as also after a clock was set back.
   package func timeUntilDue(_ schedule: BackupSchedule, at now: Timestamp) -> Duration? {
-    guard let scheduled, folder == schedule.folder, now.milliseconds >= scheduled else {
+    guard let scheduled, directory == schedule.directory, now.milliseconds >= scheduled else {
       return nil
     }
-    let left = scheduled + schedule.seconds * 1000 - now.milliseconds
-    return left > 0 ? .milliseconds(left) : nil
+    let left = Timestamp(milliseconds: scheduled) + schedule.interval - now
+    return left > .zero ? left : nil
   }
 
   /// Returns the state of the backups.
@@ -65,9 +70,10 @@ package struct BackupLedger: Codable, Sendable {
     let known = [recorded.flatMap { $0 > formed ? $0.milliseconds : nil }, newest]
     let last = known.compactMap { $0 }.max()
     let since = last ?? formed.milliseconds
+    let limit = schedule.map { max(.seconds(600), $0.interval * 2) } ?? Self.defaultLimit
     var status = BackupStatus(
-      exists: last != nil, ageSeconds: max(0, now.milliseconds / 1000 - since / 1000),
-      limitSeconds: schedule.map { max(600, 2 * $0.seconds) } ?? Self.defaultLimit,
+      exists: last != nil, ageSeconds: max(0, now.seconds - since / 1000),
+      limitSeconds: limit.wholeSeconds,
       failure: schedule == nil ? nil : failure)
     if let incomplete, incomplete > last ?? .min { status.doubt = doubt }
     if let caRetired, caRetired > last ?? .max { status.hasRetiredCA = true }

@@ -1,10 +1,11 @@
+import Basics
 package import Platform
 package import Projections
 package import Replication
 
 /// What a running node knows of dead machines and floating addresses beside the log.
 package final class FailoverObservations: Sendable {
-  package let signs = Shared(LastContacts(at: .nanoseconds(MonotonicClock.now())))
+  package let signs = Shared(LastContacts(at: MonotonicClock.now()))
   /// Grows when a machine is found missing.
   package let newlyMissing: VersionSignal = .init()
   /// About floating addresses that no node can hold.

@@ -14,9 +14,9 @@ import WorkerProxy
 
 /// The floating addresses that this machine has, and the proxy at that of the API.
 package actor HeldAddresses {
-  private struct Holding {
+  private struct HeldAddress {
     var address: FloatingAddress
-    var since: Duration
+    var since: Instant
     var proxy: TCPProxy?
     /// Nil for the address of the API.
     var service: ServiceAddressHold?
@@ -24,14 +24,14 @@ package actor HeldAddresses {
     var claims: AddressClaims?
   }
   private var leases = AddressLeases()
-  private var holdings: [Host: Holding] = [:]
+  private var heldAddresses: [Host: HeldAddress] = [:]
   private var isBusy = false
   /// The addresses of Services as the file has them; nil until it was read.
   private var noted: [Host]?
   /// Whether the node is about to stop, and wants no address.
   package private(set) var isResigning = false
 
-  private var now: Duration { .nanoseconds(MonotonicClock.now()) }
+  private var now: Instant { MonotonicClock.now() }
 
   /// What a majority has confirmed.
   package struct Confirmation: Sendable {
@@ -60,7 +60,7 @@ package actor HeldAddresses {
     let confirmed = try await confirm()
     await adopt(context)
     let lost = leases.renew(confirmed.grants, ended: ended, api: confirmed.apiHost, at: now)
-    let foreign = Set(holdings.keys).subtracting(confirmed.grants.map(\.address))
+    let foreign = Set(heldAddresses.keys).subtracting(confirmed.grants.map(\.address))
     for host in foreign.union(lost) { await drop(host, context) }
     defer { note(context) }
     var answer = RenewalAnswer()
@@ -76,39 +76,39 @@ package actor HeldAddresses {
   }
 
   private func hold(
-    _ host: Host, _ confirmed: Confirmation, askedAt start: Duration, _ context: NodeContext
+    _ host: Host, _ confirmed: Confirmation, askedAt start: Instant, _ context: NodeContext
   ) async throws {
-    let isNew = holdings[host] == nil
+    let isNew = heldAddresses[host] == nil
     if isNew {
       guard let link = ThisMachine.link(of: host) else { throw Failure("it is not on that link") }
-      var holding = Holding(address: FloatingAddress(host, on: link), since: now)
+      var entry = HeldAddress(address: FloatingAddress(host, on: link), since: now)
       if let api = confirmed.api?.address, api.host == host {
-        holding.proxy = try await context.floatingProxy(at: api)
+        entry.proxy = try await context.floatingProxy(at: api)
       }
-      holdings[host] = holding
+      heldAddresses[host] = entry
       context.logger.info("this node takes the address \(host)")
     }
-    guard var holding = holdings[host] else { return }
-    let isOfService = host != confirmed.apiHost && holding.proxy == nil
-    holding.service = isOfService ? ServiceAddressHold(at: now) : nil
-    holding.service?.confirm(at: now)
-    holding.claims = nil
-    holdings[host] = holding
+    guard var entry = heldAddresses[host] else { return }
+    let isOfService = host != confirmed.apiHost && entry.proxy == nil
+    entry.service = isOfService ? ServiceAddressHold(at: now) : nil
+    entry.service?.confirm(at: now)
+    entry.claims = nil
+    heldAddresses[host] = entry
     // A new proxy has checked no server yet, and that of the former holder may be unready.
     let servers = confirmed.api?.servers.prefix(isNew ? 1 : .max) ?? []
-    holding.proxy?.setBackends(servers.map { HostPort($0) })
-    let isSet = try holding.address.hold {
+    entry.proxy?.setBackends(servers.map { HostPort($0) })
+    let isSet = try entry.address.hold {
       let lease = AddressLeases.lifetime(askedAt: start, now: now)
-      return isOfService && lease != nil ? ServiceAddressHold.lifetime : lease
+      return lease.map { .seconds(isOfService ? ServiceAddressHold.lifetime : $0) }
     }
-    if isSet, AddressLeases.announces(atAge: now - holding.since) { holding.address.announce() }
+    if isSet, AddressLeases.announces(atAge: now - entry.since) { entry.address.announce() }
   }
 
   private func drop(_ host: Host, _ context: NodeContext) async {
-    guard let holding = holdings.removeValue(forKey: host) else { return }
-    await holding.proxy?.dismissClients()
-    holding.address.remove()
-    await holding.proxy?.shutdown()
+    guard let entry = heldAddresses.removeValue(forKey: host) else { return }
+    await entry.proxy?.dismissClients()
+    entry.address.remove()
+    await entry.proxy?.shutdown()
     context.logger.info("this node has given up the address \(host)")
   }
 
@@ -120,26 +120,26 @@ package actor HeldAddresses {
     async
   {
     await adopt(context)
-    let lapsed = holdings.filter { $0.value.service?.hasLapsed(at: now) == true }
+    let lapsed = heldAddresses.filter { $0.value.service?.hasLapsed(at: now) == true }
     guard !lapsed.isEmpty else { return }
-    for (host, holding) in lapsed where holding.claims == nil {
-      do { holdings[host]?.claims = try AddressClaims(of: holding.address) } catch {
+    for (host, entry) in lapsed where entry.claims == nil {
+      do { heldAddresses[host]?.claims = try AddressClaims(of: entry.address) } catch {
         context.logger.debug("only the log can tell of a successor: \(error)")
       }
     }
     let granted = await granted()
     for (host, before) in lapsed {
       // A renewal may have come meanwhile, with a later answer.
-      guard let holding = holdings[host], var hold = holding.service,
+      guard let entry = heldAddresses[host], var hold = entry.service,
         hold.confirmed == before.service?.confirmed
       else { continue }
-      let isClaimed = holding.claims?.take() ?? false
+      let isClaimed = entry.claims?.take() ?? false
       guard hold.extend(isGranted: granted?.contains(host), isClaimed: isClaimed, at: now) else {
         await drop(host, context)
         continue
       }
-      holdings[host]?.service = hold
-      do { _ = try holding.address.hold { ServiceAddressHold.lifetime } } catch {
+      heldAddresses[host]?.service = hold
+      do { _ = try entry.address.hold { .seconds(ServiceAddressHold.lifetime) } } catch {
         context.logger.warning("\(error)")
         await drop(host, context)
       }
@@ -171,14 +171,15 @@ package actor HeldAddresses {
     }
     guard noted == nil else { return }
     noted = hosts
-    for address in found where holdings[address.host] == nil {
-      holdings[address.host] = Holding(address: address, since: now, service: .init(at: now))
+    for address in found where heldAddresses[address.host] == nil {
+      heldAddresses[address.host] = HeldAddress(
+        address: address, since: now, service: .init(at: now))
     }
   }
 
   /// Writes the addresses of Services down for the next agent.
   private func note(_ context: NodeContext) {
-    let hosts = holdings.filter { $0.value.service != nil }.keys.sorted()
+    let hosts = heldAddresses.filter { $0.value.service != nil }.keys.sorted()
     guard let noted, hosts != noted else { return }
     self.noted = hosts
     let text = hosts.map { "\($0)\n" }.joined()
@@ -194,8 +195,8 @@ package actor HeldAddresses {
     guard !isResigning else { return }
     isResigning = true
     let deadline = Deadline(after: .seconds(3))
-    let hadAny = !holdings.isEmpty
-    while !holdings.isEmpty || hadAny && isBusy, !deadline.hasPassed, !Task.isCancelled {
+    let hadAny = !heldAddresses.isEmpty
+    while !heldAddresses.isEmpty || hadAny && isBusy, !deadline.hasPassed, !Task.isCancelled {
       try? await Task.sleep(for: .milliseconds(20))
     }
     // If this node leads, it has to tell the successor.
@@ -206,14 +207,14 @@ package actor HeldAddresses {
   /// - Parameter keepsServices: whether the kernel keeps their addresses for the next start.
   package func clear(keepsServices: Bool) async {
     while isBusy, !Task.isCancelled { try? await Task.sleep(for: .milliseconds(20)) }
-    let old = holdings.values
+    let old = heldAddresses.values
     leases = AddressLeases()
-    holdings = [:]
+    heldAddresses = [:]
     isResigning = false
     noted = nil
-    for holding in old where !keepsServices || holding.service == nil {
-      holding.address.remove()
-      await holding.proxy?.shutdown()
+    for entry in old where !keepsServices || entry.service == nil {
+      entry.address.remove()
+      await entry.proxy?.shutdown()
     }
   }
 }

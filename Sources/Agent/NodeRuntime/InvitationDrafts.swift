@@ -29,7 +29,7 @@ package struct InvitationDrafts: Sendable {
         }
       token = TokenIssued(
         id: TokenID(Random.number()), secrets: secrets, uses: request.uses,
-        expires: now.adding(seconds: request.ttlSeconds))
+        expires: now + .seconds(request.ttlSeconds))
     }
   }
 

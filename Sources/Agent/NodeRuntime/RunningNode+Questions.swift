@@ -133,7 +133,8 @@ extension RunningNode {
       recorded: cluster.lastBackup, formed: cluster.formed,
       cluster.setup.isRehearsal ? nil : settings.backup, at: .now)
     if cluster.setup.takesBackups {
-      status.limitSeconds = min(status.limitSeconds, max(600, 2 * cluster.setup[\.backupInterval]))
+      status.limitSeconds = min(
+        status.limitSeconds, max(600, 2 * cluster.setup[\.backupInterval].wholeSeconds))
       status.failure = status.failure ?? cluster.setup.lastRound?.problems.values.min()
     }
     status.optionsFile = settings.options.config.map(DataDirectory.absolute)

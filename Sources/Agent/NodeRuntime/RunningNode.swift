@@ -111,7 +111,7 @@ package final class RunningNode: Sendable {
   }
 
   /// Carries out a change. Except for `promise` and `address`, the caller holds `changes`.
-  /// - Returns: the folder in `archive/` with the old log; nil if there was nothing to keep.
+  /// - Returns: the directory in `archive/` with the old log; nil if there was nothing to keep.
   @discardableResult
   package func apply(_ change: NodeChange, report: @escaping ProgressHandler = { _ in })
     async throws -> String?
@@ -149,10 +149,10 @@ package final class RunningNode: Sendable {
       $0.settings.name = file.name
       $0.settings.isArbiter = file.role == .controlPlane && file.isArbiter == true
       let before = $0.settings.kubernetes
-      let folder = $0.settings.dataDirectory.managedPrograms
-      $0.settings.use(programs: folder)
+      let programDirectory = $0.settings.dataDirectory.managedPrograms
+      $0.settings.use(programs: programDirectory)
       if $0.settings.kubernetes != before {
-        $0.settings.kubernetesRelease = folder?.split(separator: "/").last.flatMap {
+        $0.settings.kubernetesRelease = programDirectory?.split(separator: "/").last.flatMap {
           KubernetesRelease($0)
         }
       }

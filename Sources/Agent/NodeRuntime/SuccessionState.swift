@@ -1,32 +1,32 @@
 package import AgentAPI
-import Basics
+package import Basics
 import Membership
 import PlainText
 package import Projections
 
 /// What a node knows of clusters that succeed others. In memory only, since peers repeat it.
 package struct SuccessionState: Sendable {
-  /// Nanoseconds for which a machine counts as running after an answer.
-  package static let expiry: UInt64 = 60_000_000_000
+  /// The time for which a machine counts as running after an answer.
+  package static let expiry: Duration = .seconds(60)
   /// The cluster whose history this one continues, if this node formed it.
   package var predecessor: Succession?
   /// Machines of the old cluster, and when each last answered.
-  package var running: [String: UInt64] = [:]
+  package var running: [String: Instant] = [:]
   /// The cluster that succeeds this one, and when that information expires.
-  package var successor: (notice: SuccessionNotice, end: UInt64)?
+  package var successor: (notice: SuccessionNotice, end: Instant)?
   /// Invited workers: how often, and when each may be invited again.
-  var invited: [String: (count: Int, next: UInt64)] = [:]
+  var invited: [String: (count: Int, next: Instant)] = [:]
 
   /// Returns whether to invite that worker now. The pauses grow, since each invitation is an event
   /// in the log.
-  package mutating func mayInvite(_ name: String, now: UInt64) -> Bool {
-    let (count, next) = invited[name] ?? (0, 0)
+  package mutating func mayInvite(_ name: String, now: Instant) -> Bool {
+    let (count, next) = invited[name] ?? (0, .zero)
     guard now >= next else { return false }
-    invited[name] = (count + 1, now + 15_000_000_000 << UInt64(min(count, 8)))
+    invited[name] = (count + 1, now + .seconds(15 << min(count, 8)))
     return true
   }
 
-  func alerts(_ directory: MemberDirectory, at now: UInt64) -> [Alert] {
+  func alerts(_ directory: MemberDirectory, at now: Instant) -> [Alert] {
     // Machines that have joined this cluster must not be told to leave it.
     let members = Set(directory.members.map(\.cluster.description))
     let joined = Set(

@@ -58,7 +58,7 @@ protocol ReadinessProbe: Sendable {
 actor APIServerProbe: ReadinessProbe {
   private let http: HTTPClient
   let endpoint: Address
-  private let authority: NIOSSLTrustRoots?
+  private let ca: NIOSSLTrustRoots?
   let credentials: ClientCredentials?
   let logger: Logger
   var isSupervised: Bool { credentials != nil }
@@ -67,23 +67,23 @@ actor APIServerProbe: ReadinessProbe {
 
   /// - Parameter credentials: what to present, if muster runs the server.
   init(
-    _ endpoint: Address, authority: String?, credentials: ClientCredentials?, _ context: NodeContext
+    _ endpoint: Address, ca: String?, credentials: ClientCredentials?, _ context: NodeContext
   ) {
     http = HTTPClient(
       eventLoopGroupProvider: .shared(context.group), configuration: ClusterClient.configuration)
     self.endpoint = endpoint
-    self.authority = Self.roots(authority)
+    self.ca = Self.roots(ca)
     self.credentials = credentials
     logger = context.logger
   }
 
-  // That fails only if it is closed already.
+  // The shutdown fails only if the client is closed already.
   func close() async { try? await http.shutdown() }
 
   func isReady() async -> Bool {
-    if !hasForeignCertificate, let authority {
+    if !hasForeignCertificate, let ca {
       do {
-        return try await ask(roots: authority)
+        return try await ask(roots: ca)
       } catch let error as HTTPClientError where error == .deadlineExceeded {
         return false
       } catch {
@@ -101,9 +101,9 @@ actor APIServerProbe: ReadinessProbe {
     return isReady
   }
 
-  private static func roots(_ authority: String?) -> NIOSSLTrustRoots? {
-    guard let authority,
-      let certificates = try? NIOSSLCertificate.fromPEMBytes(Array(authority.utf8))
+  private static func roots(_ ca: String?) -> NIOSSLTrustRoots? {
+    guard let ca,
+      let certificates = try? NIOSSLCertificate.fromPEMBytes(Array(ca.utf8))
     else { return nil }
     return .certificates(certificates)
   }
@@ -126,15 +126,15 @@ actor APIServerProbe: ReadinessProbe {
 /// Decides when a change of an API server's readiness is recorded in the log: it must last for a
 /// while, and longer if there were many changes lately. A value; its caller passes the time.
 struct ReadinessDebouncer: Equatable, Sendable {
-  /// The shortest time that a change must last, in nanoseconds.
-  static let hold: UInt64 = 10_000_000_000
+  /// The shortest time that a change must last.
+  static let hold = Duration.seconds(10)
   /// The number of changes within an hour after which each further one doubles the time.
   static let backoffThreshold = 3
-  private static let hour: UInt64 = 3_600_000_000_000
+  private static let hour = Duration.seconds(3600)
 
-  private var differsSince: UInt64?
+  private var differsSince: Instant?
   /// The times of the reports within the last hour.
-  private var reportTimes: [UInt64] = []
+  private var reportTimes: [Instant] = []
   /// Whether muster runs the server. Its first readiness is then reported at once, also after a
   /// start that was reported as slow. A later one waits only the shortest time: on a slow machine,
   /// each restart of a rollout is two changes, and its next step waits for the second.
@@ -146,9 +146,9 @@ struct ReadinessDebouncer: Equatable, Sendable {
   /// - Parameters:
   ///   - isReady: the observed readiness.
   ///   - recorded: the readiness in the log.
-  ///   - now: monotonic nanoseconds.
+  ///   - now: the time of the observation.
   /// - Returns: whether to report the change to the log now.
-  mutating func observe(_ isReady: Bool, recorded: Bool, at now: UInt64) -> Bool {
+  mutating func observe(_ isReady: Bool, recorded: Bool, at now: Instant) -> Bool {
     guard isReady != recorded else {
       differsSince = nil
       return false
@@ -157,18 +157,18 @@ struct ReadinessDebouncer: Equatable, Sendable {
     let since = differsSince ?? now
     differsSince = since
     let required = isSupervised && isReady ? Self.hold : requiredDuration(at: now)
-    return now - min(now, since) >= required
+    return now.elapsed(since: since) >= required
   }
 
   /// Records that the log accepted a report.
-  mutating func didReport(at now: UInt64) {
+  mutating func didReport(at now: Instant) {
     differsSince = nil
-    reportTimes = reportTimes.filter { now - min(now, $0) < Self.hour } + [now]
+    reportTimes = reportTimes.filter { now.elapsed(since: $0) < Self.hour } + [now]
   }
 
   /// Returns how long a change must last now: from 10 s to about 11 minutes.
-  func requiredDuration(at now: UInt64) -> UInt64 {
-    let recent = reportTimes.count { now - min(now, $0) < Self.hour }
-    return Self.hold << UInt64(min(max(0, recent - Self.backoffThreshold + 1), 6))
+  func requiredDuration(at now: Instant) -> Duration {
+    let recent = reportTimes.count { now.elapsed(since: $0) < Self.hour }
+    return Self.hold * (1 << min(max(0, recent - Self.backoffThreshold + 1), 6))
   }
 }

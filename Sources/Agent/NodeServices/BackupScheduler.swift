@@ -24,7 +24,7 @@ struct BackupScheduler: Keeper {
   let log: @Sendable () -> (any ClusterLog)?
   let takeBackup: @Sendable () async throws -> Void
   /// A backup reads the whole datastore, so the pause after a failure grows quickly.
-  var retry: (reason: String, pause: Int64, due: Duration)?
+  var retry: (reason: String, pause: Duration, due: Instant)?
 
   var signals: [VersionSignal] { [changed] }
 
@@ -37,11 +37,11 @@ struct BackupScheduler: Keeper {
       // The wall clock may be set meanwhile.
       return pass.again(after: min(left, .seconds(10)))
     }
-    if pass.clock.time >= retry?.due ?? .zero {
+    if pass.clock.now >= retry?.due ?? .zero {
       await attempt(with: log, of: ledger.cluster, pass.clock)
     }
     if let retry { pass.report(alert(about: retry.reason, on: pass.node)) }
-    pass.again(after: (retry?.due ?? .zero) - pass.clock.time)
+    pass.again(after: (retry?.due ?? .zero) - pass.clock.now)
   }
 
   private mutating func attempt(
@@ -54,15 +54,15 @@ struct BackupScheduler: Keeper {
       try await takeBackup()
       retry = nil
     } catch {
-      let pause = min((retry?.pause ?? 1) * 4, schedule.seconds, 600)
-      retry = ("\(error)", pause, clock.time + .seconds(pause))
+      let pause = min((retry?.pause ?? .seconds(1)) * 4, schedule.interval, .seconds(600))
+      retry = ("\(error)", pause, clock.now + pause)
     }
     guard !Task.isCancelled else { return }
     await records.update(of: cluster) {
       $0.failure = retry?.reason
       if retry == nil {
         $0.scheduled = start.milliseconds
-        $0.folder = schedule.folder
+        $0.directory = schedule.directory
       }
     }
   }
@@ -70,10 +70,11 @@ struct BackupScheduler: Keeper {
 
 extension BackupSchedule {
   /// Takes one backup, and logs what that prints.
-  func take(in directory: DataDirectory, logger: Logger) async throws {
+  func take(in dataDirectory: DataDirectory, logger: Logger) async throws {
     var options = ProgramOptions(limit: BackupProgram.limit, inheritsEnvironment: true)
     options.grace = .seconds(5)
-    let lines = try await BackupProgram.run([folder, "--keep", "\(kept)"], of: directory, options)
+    let lines = try await BackupProgram.run(
+      [directory, "--keep", "\(kept)"], of: dataDirectory, options)
     for line in lines { logger.info("backup: \(line)") }
   }
 }

@@ -26,7 +26,7 @@ struct CAFollower: Keeper {
   var isResumed = false
   var adopted: CARotation?
   /// The stage in the log, and when this node follows it; nil until a leader has confirmed the log.
-  var wanted: (rotation: CARotation?, due: Duration)?
+  var wanted: (rotation: CARotation?, due: Instant)?
 
   var signals: [VersionSignal] { [log.applied] }
 
@@ -42,24 +42,24 @@ struct CAFollower: Keeper {
     } catch { failure = error }
 
     let members = log.memberDirectory
-    var (rotation, due) = wanted ?? (members.rotation, pass.clock.time)
+    var (rotation, due) = wanted ?? (members.rotation, pass.clock.now)
     if members.rotation != rotation {
       // The command may have been interrupted. Even then, nodes take turns.
       let turn = members.controlPlane.firstIndex { $0.id == ownID } ?? 0
       rotation = members.rotation
-      due = pass.clock.time + .seconds(900 + 120 * turn)
+      due = pass.clock.now + .seconds(900 + 120 * turn)
     }
     wanted = (rotation, due)
-    if rotation != adopted, pass.clock.time >= due {
+    if rotation != adopted, pass.clock.now >= due {
       try await adopt()
       adopted = rotation
     }
     if let failure { throw failure }
-    if rotation != adopted { pass.again(after: due - pass.clock.time) }
+    if rotation != adopted { pass.again(after: due - pass.clock.now) }
   }
 }
 
-/// Follows rotations on a worker. Its supervisor then renews certificates that no trusted authority
+/// Follows rotations on a worker. Its supervisor then renews certificates that no trusted CA
 /// signed.
 struct WorkerCAFollower: Keeper {
   let condition: ConditionID = "kubernetes-ca"
@@ -89,7 +89,7 @@ struct WorkerCAFollower: Keeper {
   private mutating func adopt(_ notice: RotationNotice, _ logger: Logger) async throws {
     let files = KubernetesFiles(directory)
     var text = try await LocalMachine.read(directory.kubernetes) { _ in
-      try files.authorityPEM()?.certificate ?? ""
+      try files.caPEM()?.certificate ?? ""
     }
     let known = KubernetesCA.certificates(inPEM: text)
     if let new = known[notice.certificate] {

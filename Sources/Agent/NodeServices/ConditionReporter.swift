@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -22,10 +23,10 @@ struct ConditionReporter: NodeService {
 
   func run() async {
     var reported: [Alert] = []
-    var nextReport = Duration.zero
+    var nextReport = Instant.zero
     while await clock.tick(every: Self.interval) {
       let alerts = board.report
-      let now = clock.time
+      let now = clock.now
       let mustRepeat = !alerts.isEmpty && now >= nextReport
       guard alerts != reported || mustRepeat else { continue }
       reported = alerts

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 
 /// Says whether the kube-controller-manager may be behind, after rollouts that restart API servers.
@@ -14,10 +15,10 @@ struct ControllerBackoff {
   private var restarts = 0
   /// The index of the API server's turn that is under way.
   private var turn: UInt64?
-  private var lastRestart = Duration.zero
+  private var lastRestart = Instant.zero
 
   /// Sees the rollout at each change of the log.
-  mutating func observe(_ rollout: Rollout?, at now: Duration) {
+  mutating func observe(_ rollout: Rollout?, at now: Instant) {
     let component = rollout?.isMoving == true ? rollout?.position.step?.component : nil
     let current = component == .apiserver ? rollout?.positionIndex : nil
     if turn != nil { lastRestart = now }
@@ -26,7 +27,7 @@ struct ControllerBackoff {
     turn = current
   }
 
-  func mayBeBehind(at now: Duration) -> Bool {
+  func mayBeBehind(at now: Instant) -> Bool {
     restarts > Self.harmlessRestarts && now - lastRestart < Self.longestPause
   }
 }

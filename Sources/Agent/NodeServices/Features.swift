@@ -1,7 +1,7 @@
+import IngressFeature
 import NetworkFeature
 package import NodeKit
 import ObjectHistoryFeature
-import SiteFeature
 import SoftwareFeature
 import StorageFeature
 

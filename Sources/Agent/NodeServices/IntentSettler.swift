@@ -35,10 +35,10 @@ struct IntentSettler: NodeService {
 
   /// How long an intent must be missing from the cluster's log before it is dropped. A leader may
   /// hold a request back for ten seconds.
-  private static let grace = Duration.seconds(15).nanoseconds
+  private static let gracePeriod = Duration.seconds(15)
 
   func run() async {
-    var missingSince: [PendingIntent: UInt64] = [:]
+    var missingSince: [PendingIntent: Instant] = [:]
     var warnings: [PendingIntent: String] = [:]
     repeat {
       let version = changed.version
@@ -61,7 +61,7 @@ struct IntentSettler: NodeService {
     } while await clock.sleep(.seconds(1))
   }
 
-  private func settle(_ kind: PendingIntent, _ missingSince: inout UInt64?) async throws {
+  private func settle(_ kind: PendingIntent, _ missingSince: inout Instant?) async throws {
     guard intents.isWaiting(kind) else { return missingSince = nil }
     if try await intents.resume(kind) { return }
     switch try await intents.isAccepted(kind) {
@@ -70,7 +70,7 @@ struct IntentSettler: NodeService {
     case false?:
       let since = missingSince ?? clock.now
       missingSince = since
-      guard clock.now - since >= Self.grace, intents.isWaiting(kind) else { return }
+      guard clock.now - since >= Self.gracePeriod, intents.isWaiting(kind) else { return }
       try intents.drop(kind)
       let advice = kind == .leave ? ". If its drain had begun: kubectl uncordon NODE" : ""
       logger.notice("dropped \(kind.noun) that the cluster never accepted\(advice)")

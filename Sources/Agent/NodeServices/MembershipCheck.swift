@@ -22,7 +22,7 @@ struct MembershipCheck: NodeService {
   let clock: any ServiceClock
 
   /// The time without a leader before a node asks, and the pause between requests.
-  private static let patience = Duration.seconds(5)
+  private static let delay = Duration.seconds(5)
 
   func run() async {
     var lastCheck = clock.now
@@ -31,8 +31,8 @@ struct MembershipCheck: NodeService {
       let (withoutLeader, isFlapping) = contact()
       if withoutLeader == .zero, !isFlapping {
         await contactChanges.wait(above: version)
-      } else if withoutLeader >= Self.patience || isFlapping,
-        clock.now - lastCheck >= Self.patience.nanoseconds
+      } else if withoutLeader >= Self.delay || isFlapping,
+        clock.now - lastCheck >= Self.delay
       {
         await askPeers()
         lastCheck = clock.now
@@ -44,7 +44,8 @@ struct MembershipCheck: NodeService {
   private func askPeers() async {
     for peer in peers() {
       // A peer that does not answer is asked again in the next round.
-      guard let answer = try? await client.call(API.standing, at: peer, timeout: .seconds(2)),
+      guard
+        let answer = try? await client.call(API.membershipState, at: peer, timeout: .seconds(2)),
         answer.cluster == cluster
       else { continue }
       if let departure = answer.departure { return notify(.departed(departure)) }

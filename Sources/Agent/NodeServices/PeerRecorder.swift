@@ -37,9 +37,9 @@ struct PeerRecorder: Keeper {
   }
 
   private func record(_ peers: [MemberAddress]) throws {
-    var letter = try StoredIntroductions.load(directory)
-    guard letter.members != peers else { return }
-    letter.members = peers
-    try letter.save(directory)
+    var stored = try StoredIntroductions.load(directory)
+    guard stored.members != peers else { return }
+    stored.members = peers
+    try stored.save(directory)
   }
 }

@@ -28,7 +28,7 @@ struct PredecessorNotifier: NodeService {
     // Notified machines send requests back.
     while !isListening() { guard await clock.sleep(.milliseconds(50)) else { return } }
     let machines = predecessor.machines.filter { $0.address != address.description }
-    var nextNotice = [UInt64](repeating: 0, count: machines.count)
+    var nextNotice = [Instant](repeating: .zero, count: machines.count)
     repeat {
       let now = clock.now
       // A rejected peer connection may come from one of these machines.
@@ -39,15 +39,15 @@ struct PredecessorNotifier: NodeService {
             && !isRunning(machines[index], now)
       }
       for (index, isRunning) in await tell(dueMachines, of: machines) {
-        nextNotice[index] = now + (isRunning ? 20_000_000_000 : 10_000_000_000)
+        nextNotice[index] = now + .seconds(isRunning ? 20 : 10)
       }
     } while await clock.sleep(.seconds(1))
   }
 
   func stop() async { state.withLock { $0.predecessor = nil } }
 
-  private func isRunning(_ machine: Succession.FormerMember, _ now: UInt64) -> Bool {
-    state.withLock { $0.running[machine.name] }.map { now < $0 + 20_000_000_000 } ?? false
+  private func isRunning(_ machine: Succession.FormerMember, _ now: Instant) -> Bool {
+    state.withLock { $0.running[machine.name] }.map { now < $0 + .seconds(20) } ?? false
   }
 
   /// Notifies the machines at these indexes, at most 16 at a time. Returns which of them still run.

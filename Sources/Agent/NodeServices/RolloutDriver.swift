@@ -11,7 +11,7 @@ import Projections
 /// leader repeats the step that the log has, which every step allows.
 struct RolloutDriver: Keeper {
   /// A node that reboots counts as in contact for much less than this.
-  private static let requestPatience = Duration.seconds(120)
+  private static let requestGracePeriod = Duration.seconds(120)
 
   let condition: ConditionID = "rollout"
   let duty = "go on with the rollout"
@@ -27,13 +27,13 @@ struct RolloutDriver: Keeper {
   let beginWithSecrets: @Sendable () async throws -> Void
   let append: @Sendable (RolloutPosition) async throws -> Void
   let clock: any ServiceClock
-  var step = StepProgress(index: 0, since: 0)
+  var step = StepProgress(index: 0, since: .zero)
   var backoff = ControllerBackoff()
 
   /// How far this leader is with the current step.
   struct StepProgress {
     let index: UInt64
-    var since: UInt64
+    var since: Instant
     var isDrained = false
     /// Whether a drain has to wait for Kubernetes's controllers.
     var mustDelayDrain = false
@@ -47,7 +47,7 @@ struct RolloutDriver: Keeper {
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let setup = await log.cluster().setup
-    backoff.observe(setup.rollout, at: clock.time)
+    backoff.observe(setup.rollout, at: clock.now)
     let isMoving = setup.rollout?.isMoving == true
     guard isMoving || setup.continuesWithSecrets, let (cluster, health) = await leading() else {
       return
@@ -60,11 +60,11 @@ struct RolloutDriver: Keeper {
     var progress =
       step.index == rollout.positionIndex
       ? step : StepProgress(index: rollout.positionIndex, since: clock.now)
-    progress.mustDelayDrain = backoff.mayBeBehind(at: clock.time) && !rollout.plan.isForced
+    progress.mustDelayDrain = backoff.mayBeBehind(at: clock.now) && !rollout.plan.isForced
     let next = await position(after: rollout, cluster, health, &progress)
     step = progress
     if let alert = alertOfFailedRequest(rollout, cluster, health) {
-      pass.suspect(alert, patience: Self.requestPatience)
+      pass.suspect(alert, gracePeriod: Self.requestGracePeriod)
     }
     if let next { try await append(next) }
   }
@@ -106,7 +106,7 @@ struct RolloutDriver: Keeper {
     if progress.isDrained || rollout.plan.task == .reboot, let step,
       case .known(let problems) = health.kubernetes?.nodes,
       let problem = problems[step.node], !NodeRow.isLackOfNetwork(problem),
-      clock.now - progress.since < Duration.seconds(90).nanoseconds
+      clock.now - progress.since < .seconds(90)
     {
       return nil
     }
@@ -130,7 +130,7 @@ struct RolloutDriver: Keeper {
         return .needsDrain
       }
       if let left = await drain(member.name) {
-        guard clock.now - progress.since >= RolloutPlan.drainLimit.nanoseconds else {
+        guard clock.now - progress.since >= RolloutPlan.drainLimit else {
           return .needsDrain
         }
         guard rollout.plan.isForced else { return .failed(reason: "it is not drained: \(left)") }

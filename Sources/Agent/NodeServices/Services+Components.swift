@@ -60,14 +60,14 @@ extension Services {
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
   /// since it may be the only one to survive.
   private func settingsFollower() -> (any Keeper)? {
-    let configuring = SettingsInstaller(agent)
+    let installer = SettingsInstaller(agent)
     switch agent.mode {
     case .worker(let worker):
       guard agent.componentNode != nil else { return nil }
       return SettingsFollower(
         changes: worker.listChanges, index: { nil },
         refresh: {
-          try await configuring.refresh()
+          try await installer.refresh()
           return true
         })
     case .controlPlane(let node):
@@ -76,14 +76,14 @@ extension Services {
         changes: node.applied, index: { await node.driver.withReplica { $0.cluster.setup.index } },
         refresh: {
           if !hasComponents, await node.cluster().setup.since == nil { return true }
-          try await configuring.refresh()
-          return hasComponents ? try await configuring.recordExisting() : true
+          try await installer.refresh()
+          return hasComponents ? try await installer.recordExisting() : true
         })
     case .starting, .departed: return nil
     }
   }
 
-  /// Those of a node that runs components.
+  /// Returns the failover services of a node that runs components.
   func failover(beside supervisor: Supervisor) -> [(any NodeService)?] {
     var all: [(any NodeService)?] = [
       agent.file.nodeID.map {

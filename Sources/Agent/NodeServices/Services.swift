@@ -62,7 +62,9 @@ package struct Services: Sendable {
       loop(
         AddressWatch(
           settings: agent.settings, addresses: { try ThisMachine.readAddresses() },
-          isClusterIPv6: { await agent.supervisor.value?.networkDemand.ranges?.whole[0].isIPv6 },
+          isClusterIPv6: {
+            await agent.supervisor.value?.networkRequirements.ranges?.whole[0].isIPv6
+          },
           moved: moved)),
       agent.settings.backup.map { schedule in
         loop(
@@ -110,7 +112,7 @@ package struct Services: Sendable {
           notice: {
             try ServerNotice(
               EndpointsAnswer($0), from: key,
-              authority: KubernetesFiles(agent.directory).authority())
+              ca: KubernetesFiles(agent.directory).ca())
           },
           client: client, clock: clock, logger: logger)
       },
@@ -121,7 +123,7 @@ package struct Services: Sendable {
           takeRejectedConnection: { state.takeRejectedConnection() },
           invitation: {
             try await InvitationIssuer(agent).connectionString(
-              for: .worker, seconds: 600, actor: settings.name)
+              for: .worker, lifetime: .seconds(600), actor: settings.name)
           },
           client: client, clock: clock, logger: logger)
       },
@@ -160,15 +162,15 @@ package struct Services: Sendable {
 
   /// For as long as a worker runs.
   package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
-    let authority = WorkerCAFollower(
+    let ca = WorkerCAFollower(
       notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
-      fetch: { try await worker.ask(API.authority).certificate },
+      fetch: { try await worker.ask(API.ca).certificate },
       directory: agent.directory,
       changed: {
         try agent.settings.writeKubeconfig(as: .worker)
         await reloadComponents()
       })
-    return loops([authority], for: .worker) + [
+    return loops([ca], for: .worker) + [
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: { await worker.report(agent.settings) },
@@ -184,11 +186,11 @@ package struct Services: Sendable {
     }
     let credentials =
       agent.settings.kubernetes == nil ? nil : agent.directory.readinessCredentials()
-    let authority = try KubernetesFiles(agent.directory).authorityPEM()?.certificate
+    let ca = try KubernetesFiles(agent.directory).caPEM()?.certificate
     return APIServerWatch(
       endpoint: endpoint, isSupervised: credentials != nil,
       probe: APIServerProbe(
-        endpoint, authority: authority, credentials: credentials, agent.context),
+        endpoint, ca: ca, credentials: credentials, agent.context),
       recorded: {
         await node.driver.withReplica {
           $0.cluster.node(ownID).flatMap { $0.isActive ? $0.apiserverReady : nil }

@@ -27,7 +27,8 @@ struct SplitBrainWatch: Keeper {
     for member in lost {
       let address = NodeAddress(member).preferring(hosts)
       // A lost node is expected to be silent.
-      guard let answer = try? await client.call(API.standing, at: address, timeout: .seconds(2)),
+      guard
+        let answer = try? await client.call(API.membershipState, at: address, timeout: .seconds(2)),
         answer.cluster == log.memberDirectory.cluster.description
       else { continue }
       pass.report(alert(about: member, hasRecovered: answer.departure != nil))

@@ -22,14 +22,14 @@ struct ArchiveService: FeatureOperation {
   // MARK: For the keeper
 
   /// Asks all control-plane nodes, this one included.
-  func witnesses(of inquiries: [AuthorQuery], in cluster: Cluster) async -> [NodeEvidence] {
+  func evidence(of queries: [AuthorQuery], in cluster: Cluster) async -> [NodeEvidence] {
     await withTaskGroup(of: NodeEvidence.self) { calls in
       for member in cluster.controlPlane where member.id == file.nodeID || !member.isSuspected {
         calls.addTask {
           do {
             let answer = try await agent.call(
-              API.testify(inquiries), at: member, timeout: .seconds(2)
-            ) { try await testify(inquiries) }
+              API.testify(queries), at: member, timeout: .seconds(2)
+            ) { try await authorEvidence(queries) }
             return NodeEvidence(answer, at: .now)
           } catch {
             logger.debug("\(member.name) says nothing about the last changes: \(error)")
@@ -54,28 +54,26 @@ struct ArchiveService: FeatureOperation {
 
   // MARK: For peers
 
-  func testify(_ inquiries: [AuthorQuery]) async throws -> [AuthorEvidence] {
+  func authorEvidence(_ queries: [AuthorQuery]) async throws -> [AuthorEvidence] {
     let times = try await datastore.appliedTimes()
     let wall = Timestamp.now
     let start = MonotonicClock.now()
-    let applied = inquiries.map { times.time(of: $0.revision) }
-    func moment(_ time: UInt64) -> Timestamp {
-      Timestamp(milliseconds: wall.milliseconds - Int64(start - min(start, time)) / 1_000_000)
-    }
+    let applied = queries.map { times.time(of: $0.revision) }
+    func moment(_ time: Instant) -> Timestamp { wall - start.elapsed(since: time) }
     let log = directory.auditLog
-    let moments = zip(inquiries, applied).filter { !$0.0.key.isEmpty }.compactMap(\.1).map(moment)
+    let moments = zip(queries, applied).filter { !$0.0.key.isEmpty }.compactMap(\.1).map(moment)
     let trail = try await LocalMachine.read(log) { _ -> AuditTrail? in
       guard let first = moments.min(), let last = moments.max() else { return nil }
       return try AuditTrail(file: log, during: first...last)
     }
     let undone = shared.undone.value
-    let users = zip(inquiries, applied).map { inquiry, time -> [String] in
-      if let actor = undone[inquiry.revision] { return [actor] }
-      return time.flatMap { trail?.users(behind: inquiry, at: moment($0)) } ?? []
+    let users = zip(queries, applied).map { authorQuery, time -> [String] in
+      if let actor = undone[authorQuery.revision] { return [actor] }
+      return time.flatMap { trail?.users(behind: authorQuery, at: moment($0)) } ?? []
     }
     let now = MonotonicClock.now()
     return zip(applied, users).map { time, users in
-      AuthorEvidence(age: time.map { Int64(now - min(now, $0)) / 1000 }, users: users)
+      AuthorEvidence(age: time.map { now.elapsed(since: $0).wholeNanoseconds / 1000 }, users: users)
     }
   }
 
@@ -84,7 +82,7 @@ struct ArchiveService: FeatureOperation {
       let segment = reader.catalog.segments.first(where: { $0.name == request.segment.name })
     else { throw Failure("it has no such file any more", .timedOut) }
     do {
-      return try await LocalMachine.read(reader.folder) { _ in
+      return try await LocalMachine.read(reader.directory) { _ in
         try reader.bytes(of: segment, after: request.after, skipping: max(0, request.skipped))
       }
     } catch let damage as DamagedArchive {

@@ -12,7 +12,7 @@ extension ObjectArchiver {
   private static let backfillLimit = 32 << 20
 
   /// Copies the changes after this archive's end. Returns whether there were any.
-  func follow(_ memory: inout Memory, in cluster: Cluster) async -> Bool {
+  func follow(_ memory: inout State, in cluster: Cluster) async -> Bool {
     guard let start = memory.writer?.catalog.runs.last?.end else { return false }
     for peer in Self.keepers(in: cluster) where peer.id != node {
       do {
@@ -34,7 +34,7 @@ extension ObjectArchiver {
   }
 
   /// Fetches what closes gaps, or reaches further back.
-  func backfill(_ memory: inout Memory, within limit: ArchiveLimit, in cluster: Cluster) async {
+  func backfill(_ memory: inout State, within limit: ArchiveLimit, in cluster: Cluster) async {
     var fetched = 0
     var hasFailed = false
     for peer in Self.keepers(in: cluster) where peer.id != node {
@@ -52,11 +52,12 @@ extension ObjectArchiver {
       }
     }
     // Peers are some seconds behind a run that has just begun.
-    let age = memory.writer?.catalog.runs.last.map { clock.wall.milliseconds - $0.from } ?? 0
-    memory.nextBackfill = clock.time + .seconds(age < 30_000 ? 2 : hasFailed ? 30 : 600)
+    let start = memory.writer?.catalog.runs.last.map { Timestamp(milliseconds: $0.from) }
+    let age = start.map { clock.wall - $0 } ?? .zero
+    memory.nextBackfill = clock.now + .seconds(age < .seconds(30) ? 2 : hasFailed ? 30 : 600)
   }
 
-  private func fetch(_ segment: Segment, from peer: Member, _ memory: inout Memory) async throws {
+  private func fetch(_ segment: Segment, from peer: Member, _ memory: inout State) async throws {
     var request = BlockRequest(segment)
     guard segment.isBase else {
       let bytes = try await host.blocks(request, from: peer)

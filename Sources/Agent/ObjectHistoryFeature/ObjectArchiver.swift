@@ -22,16 +22,16 @@ struct ObjectArchiver: Keeper {
   /// By then the audit log has the request, which is written after its answer.
   private static let auditDelay = Duration.milliseconds(100)
   /// An archive whose last revision is compacted has a gap. API servers keep five minutes.
-  private static let progressInterval: Int64 = 120_000
+  private static let progressInterval = Duration.seconds(120)
 
   let condition: ConditionID = "history"
   let duty = "keep the changes of objects"
   let node: NodeID
-  /// The folder in `history` that belongs to this cluster.
-  let folderName: String
+  /// The directory in `history` that belongs to this cluster.
+  let directoryName: String
   let log: any ControlPlaneAccess
   let host: ArchiveService
-  var lasting = Memory()
+  var lasting = State()
 
   var signals: [VersionSignal] { [shared.requests] + (lasting.report.isKept ? [] : [log.applied]) }
   /// Without an archive, each event would otherwise cause a pass.
@@ -43,15 +43,15 @@ struct ObjectArchiver: Keeper {
   private var shared: ArchiveExchange { host.shared }
 
   /// What lasts from one round to the next.
-  struct Memory {
+  struct State {
     var writer: ArchiveWriter?
     var report = ArchiveReport()
     /// No object has changed between the archive's end and this revision.
     var quietThrough: Revision = 0
-    var nextBackfill = Duration.zero
+    var nextBackfill = Instant.zero
     var retention = RetentionClock()
     /// Until when there is no use in another base, unless the limit grows beyond those bytes.
-    var pause: (end: Duration, bytes: Int)?
+    var pause: (end: Instant, bytes: Int)?
     /// The namespaces that are too large for the newest base. With any, a pause stops no recording.
     var leftOut: (base: Segment?, names: [String], remedy: String) = (nil, [], "")
   }
@@ -75,16 +75,17 @@ struct ObjectArchiver: Keeper {
       if let damage = error as? DamagedArchive {
         shared.suspects.withLock { _ = $0.insert(damage.name) }
       }
-      guard let lack = error as? LackOfRoom else { throw error }
-      var alert = alert(about: LackOfRoom.cause, on: pass.node)
-      alert.fix = lack.remedy
+      guard let shortage = error as? InsufficientSpace else { throw error }
+      var alert = alert(about: InsufficientSpace.cause, on: pass.node)
+      alert.fix = shortage.remedy
       return pass.report(alert)
     }
     guard !memory.leftOut.names.isEmpty else { return }
     let text = "\(pass.node) cannot bring back the objects in \(shortList(memory.leftOut.names))"
     pass.report(
       Alert(
-        condition, of: pass.node, text: "\(text): \(LackOfRoom.cause)", fix: memory.leftOut.remedy))
+        condition, of: pass.node, text: "\(text): \(InsufficientSpace.cause)",
+        fix: memory.leftOut.remedy))
   }
 
   func stop() async { shared.reader.replace(by: nil) }
@@ -95,7 +96,7 @@ struct ObjectArchiver: Keeper {
       fix: "on \(node): muster doctor\(directory.option)")
   }
 
-  private func round(_ memory: inout Memory, isUrgent: Bool) async throws {
+  private func round(_ memory: inout State, isUrgent: Bool) async throws {
     let isConfirmed = isUrgent ? await log.confirm(within: .seconds(2)) : false
     let cluster = await log.cluster()
     memory.report.hasForgotten = false
@@ -122,7 +123,7 @@ struct ObjectArchiver: Keeper {
     memory.report.isKept = true
     let limit = try await tidy(&memory, within: setting, cluster.setup.archive)
     memory.report.hasForgotten = isConfirmed
-    if isPaused(memory, limit), memory.leftOut.names.isEmpty { throw lackOfRoom(limit, setting) }
+    if isPaused(memory, limit), memory.leftOut.names.isEmpty { throw spaceProblem(limit, setting) }
     guard !isUrgent || isConfirmed else {
       throw Failure("the cluster has no leader. See: muster status\(directory.option)", .timedOut)
     }
@@ -155,7 +156,7 @@ struct ObjectArchiver: Keeper {
       }
     }
     try await noteLeftOut(&memory, limit, setting)
-    if shared.wantsBackfill.replace(by: false) || clock.time >= memory.nextBackfill {
+    if shared.wantsBackfill.replace(by: false) || clock.now >= memory.nextBackfill {
       await backfill(&memory, within: limit, in: cluster)
     }
   }
@@ -164,12 +165,12 @@ struct ObjectArchiver: Keeper {
   /// end, so that the files never have two writers.
   @discardableResult
   func edit<Value: Sendable>(
-    _ memory: inout Memory, _ work: @escaping @Sendable (inout ArchiveWriter) throws -> Value
+    _ memory: inout State, _ work: @escaping @Sendable (inout ArchiveWriter) throws -> Value
   ) async throws -> Value {
-    let folder = "\(directory.objectHistory)/\(folderName)"
+    let path = "\(directory.objectHistory)/\(directoryName)"
     let (writer, result) = try await uncancelled { [known = memory.writer] in
-      try await LocalMachine.change(folder, within: ProgramOptions.longest) { folder in
-        var writer = try known ?? ArchiveWriter(folder: folder)
+      try await LocalMachine.change(path, within: ProgramOptions.longest) { path in
+        var writer = try known ?? ArchiveWriter(directory: path)
         let result = Result { try work(&writer) }
         return (writer, result)
       }
@@ -181,21 +182,21 @@ struct ObjectArchiver: Keeper {
 
   // MARK: What has to go
 
-  private func discard(_ memory: inout Memory) throws {
-    memory = Memory()
+  private func discard(_ memory: inout State) throws {
+    memory = State()
     shared.reader.replace(by: nil)
     try directory.removeTree(directory.objectHistory)
   }
 
   /// Removes damage, forgotten values and what exceeds the limit. Returns the limit on this disk.
-  private func tidy(_ memory: inout Memory, within setting: ArchiveLimit, _ state: ArchiveState)
+  private func tidy(_ memory: inout State, within setting: ArchiveLimit, _ state: ArchiveState)
     async throws -> ArchiveLimit
   {
-    if memory.writer.map({ !directory.exists($0.reader.folder) }) != false {
+    if memory.writer.map({ !directory.exists($0.reader.directory) }) != false {
       memory.writer = nil
       memory.quietThrough = 0
-      for name in try await LocalMachine.names(in: directory.objectHistory) where name != folderName
-      {
+      for name in try await LocalMachine.names(in: directory.objectHistory)
+      where name != directoryName {
         try directory.removeTree("\(directory.objectHistory)/\(name)")
       }
     }
@@ -224,8 +225,8 @@ struct ObjectArchiver: Keeper {
       catalog = memory.writer?.catalog ?? catalog
     }
     // The clock may have jumped while the agent did not run.
-    let latest = catalog.runs.last.map { Timestamp(milliseconds: $0.until).adding(seconds: 3600) }
-    let now = memory.retention.now(on: clock, retention: .seconds(limit.seconds), latest: latest)
+    let latest = catalog.runs.last.map { Timestamp(milliseconds: $0.until) + .seconds(3600) }
+    let now = memory.retention.now(on: clock, retention: limit.age, latest: latest)
     var kept = catalog.kept(within: limit, at: now)
     if kept.size > limit.bytes, kept.size > 2 * limit.bytes || limit != setting { kept = Catalog() }
     if kept != catalog {
@@ -242,7 +243,7 @@ struct ObjectArchiver: Keeper {
   }
 
   /// This needs some room. If it fails, the oldest files have to go all the more.
-  private func trimShares(_ memory: inout Memory, toFit limit: Int) async {
+  private func trimShares(_ memory: inout State, toFit limit: Int) async {
     do {
       for share in try await edit(&memory, { try $0.trimShares(toFit: limit) }) {
         logger.info("the history of objects is full, so \(share) loses its oldest values")
@@ -258,13 +259,13 @@ struct ObjectArchiver: Keeper {
 
   /// Archives the changes that have had their time, or all if somebody waits.
   private func record(
-    from store: Store, in cluster: Cluster, _ memory: inout Memory, isUrgent: Bool
+    from store: Store, in cluster: Cluster, _ memory: inout State, isUrgent: Bool
   ) async throws {
     var last = store.revision
     if !isUrgent {
       let rank = Self.keepers(in: cluster).prefix { $0.id != node }.count
       let delay = Duration.seconds(1) + (Self.interval + .seconds(1)) * min(rank, 2)
-      let time = clock.now - min(clock.now, delay.nanoseconds)
+      let time = clock.now - delay
       last = min(last, try await log.objects.appliedTimes().revision(at: time) ?? 0)
     }
     var hasAskedPeers = false
@@ -276,15 +277,16 @@ struct ObjectArchiver: Keeper {
       }
       if batch.changes.isEmpty {
         memory.quietThrough = batch.through
-        let isOld = abs(clock.wall.milliseconds - head.until) >= Self.progressInterval
+        let age = clock.wall - head.endTime
+        let isOld = age.magnitude >= Self.progressInterval
         guard isUrgent || isOld || head.through < store.compacted else { return }
       } else if !hasAskedPeers {
         hasAskedPeers = true
         if isUrgent { await clock.sleep(Self.auditDelay) }
         if await follow(&memory, in: cluster) { continue }
       }
-      let witnesses = await host.witnesses(of: batch.inquiries, in: cluster)
-      let block = batch.block(after: head, by: witnesses, at: clock.wall)
+      let evidence = await host.evidence(of: batch.inquiries, in: cluster)
+      let block = batch.block(after: head, by: evidence, at: clock.wall)
       try await edit(&memory) { try $0.append(block) }
     }
   }

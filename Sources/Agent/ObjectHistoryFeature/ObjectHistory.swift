@@ -20,7 +20,7 @@ package struct ObjectHistory: AgentFeature {
     self.volumes = volumes
   }
 
-  private var archiving: ArchiveService { ArchiveService(agent: agent, shared: shared) }
+  private var archiveService: ArchiveService { ArchiveService(agent: agent, shared: shared) }
   private var undoing: UndoOperation {
     UndoOperation(agent: agent, shared: shared, volumes: volumes)
   }
@@ -32,7 +32,7 @@ package struct ObjectHistory: AgentFeature {
     guard let reader = shared.reader.value, let end = reader.catalog.runs.last?.end, end != known
     else { return nil }
     do {
-      return try await LocalMachine.read(reader.folder) { _ in
+      return try await LocalMachine.read(reader.directory) { _ in
         (try reader.timeline(after: known).line, end)
       }
     } catch let damage as DamagedArchive {
@@ -46,7 +46,8 @@ package struct ObjectHistory: AgentFeature {
     case .controlPlane(let node):
       guard let id = agent.file.nodeID else { return [] }
       return [
-        ObjectArchiver(node: id, folderName: agent.file.cluster, log: node, host: archiving),
+        ObjectArchiver(
+          node: id, directoryName: agent.file.cluster, log: node, host: archiveService),
         UndoDriver(log: node, undoing: undoing),
       ]
     case .worker: return [ArchiveRemover(directory: agent.directory)]
@@ -61,7 +62,7 @@ package struct ObjectHistory: AgentFeature {
     guard let limit = cluster.setup[\.history], !agent.settings.isArbiter, !member.record.isArbiter,
       !member.isSuspected
     else { return [] }
-    let theirs = try await archiving.files(of: member, after: 0)
+    let theirs = try await archiveService.files(of: member, after: 0)
     let own = shared.reader.value?.catalog ?? Catalog()
     let missing =
       own.segments.isEmpty
@@ -70,7 +71,7 @@ package struct ObjectHistory: AgentFeature {
     return [
       MissingArtifact("the history of objects") {
         shared.wantsBackfill.replace(by: true)
-        if let problem = try await archiving.update().problem { throw Failure(problem) }
+        if let problem = try await archiveService.update().problem { throw Failure(problem) }
       }
     ]
   }
@@ -78,7 +79,7 @@ package struct ObjectHistory: AgentFeature {
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
       server.answer(API.updateArchive) {
-        try await archiving.update(damaged: $0.query[.damagedFile])
+        try await archiveService.update(damaged: $0.query[.damagedFile])
       },
       server.answer(API.archiveFiles) { call in
         let after = try call.query.number(.after) ?? 0
@@ -86,18 +87,18 @@ package struct ObjectHistory: AgentFeature {
         if after == 0 { shared.requests.raise() }
         return shared.reader.value?.catalog.segments.filter { $0.extent.through > after } ?? []
       },
-      server.answer(API.archiveBlocks) { try await archiving.blocks($0.body) },
+      server.answer(API.archiveBlocks) { try await archiveService.blocks($0.body) },
       server.answer(API.testify) {
-        try await archiving.testify($0.body(upTo: AuthorQuery.sizeLimit))
+        try await archiveService.authorEvidence($0.body(upTo: AuthorQuery.sizeLimit))
       },
       server.answer(API.volumeTrace) {
         try await undoing.node(of: $0.query[.volume] ?? "", annotated: $0.query[.node] ?? "")
       },
       server.progress(API.undo) { try await undoing.run($0, actor: $1, $2) },
-      server.progress(API.forget) { try await archiving.forget($0, actor: $1, $2) },
+      server.progress(API.forget) { try await archiveService.forget($0, actor: $1, $2) },
     ]
   }
 }
 
-/// Has a member look for the folder of a volume, and returns its path; empty if there is none.
+/// Has a member look for the directory of a volume, and returns its path; empty if there is none.
 package typealias VolumeFinder = @Sendable (VolumeRequest, Member) async throws -> String

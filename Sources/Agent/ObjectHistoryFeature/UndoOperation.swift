@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import ControllerKit
 import Datastore
 import Hooks
 import Membership
@@ -14,7 +15,7 @@ import Platform
 struct UndoOperation: FeatureOperation {
   /// The garbage collector has to see owners before their dependents.
   private static let pauseBetweenWrites = Duration.milliseconds(500)
-  /// Whoever deletes the objects again does so at once, as a rule.
+  /// A controller that deletes the restored objects again usually does so at once.
   private static let pauseBeforeCheck = Duration.milliseconds(1500)
 
   /// What the garbage collector takes away is written again.
@@ -24,7 +25,7 @@ struct UndoOperation: FeatureOperation {
   let shared: ArchiveExchange
   let volumes: VolumeFinder
 
-  /// Returns the node that has a volume's folder, if only in its trash; empty if none has.
+  /// Returns the node that has a volume's directory, if only in its trash; empty if none has.
   func node(of volume: String, annotated name: String) async throws -> String {
     let cluster = try await agent.confirmed(to: "look for volumes").cluster
     let place = cluster.setup.volumes.placements[volume]?.value.node ?? name
@@ -122,7 +123,7 @@ struct UndoOperation: FeatureOperation {
       throw Failure("the archive lacks revision \(undo.revision)", .timedOut)
     }
     let keys = undo.keys.map { ObjectKey(recorded: $0) }
-    let found = try await LocalMachine.read(reader.folder, within: .seconds(600)) {
+    let found = try await LocalMachine.read(reader.directory, within: .seconds(600)) {
       [wanted = Set(keys)] _ in
       try reader.objects(at: position, where: wanted.contains).loaded()
     }

@@ -9,7 +9,7 @@ import Projections
 /// Keeps the pause image in muster's own containerd, and imports the tarballs in `images/`.
 struct LocalImageKeeper: Keeper {
   /// A file as the last pass saw it, and why it failed in that state.
-  private struct SeenFile {
+  private struct FileRecord {
     var mark: String
     var problem: String?
   }
@@ -25,9 +25,9 @@ struct LocalImageKeeper: Keeper {
   let duty = "import images"
   let longestPass = Duration.seconds(3600)
   private let components: any ComponentAccess
-  private var start: Duration?
-  private var nextCheck: Duration?
-  private var files: [String: SeenFile] = [:]
+  private var start: Instant?
+  private var nextCheck: Instant?
+  private var files: [String: FileRecord] = [:]
 
   init(components: any ComponentAccess) { self.components = components }
 
@@ -36,7 +36,7 @@ struct LocalImageKeeper: Keeper {
   }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let now = pass.clock.time
+    let now = pass.clock.now
     start = start ?? now
     pass.again(after: Self.interval)
     guard let importer = await components.imageImporter else {
@@ -46,8 +46,8 @@ struct LocalImageKeeper: Keeper {
     if now >= nextCheck ?? now {
       try await ensurePauseImage(with: importer)
       try await importer.findLostImages()
-      files = files.mapValues { SeenFile(mark: $0.mark) }
-      nextCheck = pass.clock.time + Self.checkInterval
+      files = files.mapValues { FileRecord(mark: $0.mark) }
+      nextCheck = pass.clock.now + Self.checkInterval
     }
     try await importFiles(with: importer)
     if let problem = files.values.compactMap(\.problem).min() {
@@ -67,11 +67,11 @@ struct LocalImageKeeper: Keeper {
   }
 
   private mutating func importFiles(with importer: any ImageImporter) async throws {
-    var seen: [String: SeenFile] = [:]
+    var seen: [String: FileRecord] = [:]
     for (name, mark) in try await importer.waiting {
       guard var file = files[name], file.mark == mark else {
         // A file that has changed since the last pass is still being copied.
-        seen[name] = SeenFile(mark: mark)
+        seen[name] = FileRecord(mark: mark)
         continue
       }
       if file.problem == nil {

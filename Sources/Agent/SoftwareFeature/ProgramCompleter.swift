@@ -1,3 +1,4 @@
+import Basics
 import Distribution
 import Membership
 import NodeKit
@@ -21,7 +22,7 @@ struct ProgramCompleter: Keeper {
   var isAnnounced = false
   /// Why the last download has failed.
   var failure: String?
-  var nextFetch = Duration.zero
+  var nextFetch = Instant.zero
 
   /// Between two downloads, `muster init` can fetch the programs from another source.
   private static let fetchInterval = Duration.seconds(30)
@@ -30,10 +31,10 @@ struct ProgramCompleter: Keeper {
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     guard let set = try store.current else { return pass.skip() }
-    let isDue = isAnnounced && pass.clock.time >= nextFetch
+    let isDue = isAnnounced && pass.clock.now >= nextFetch
     if isDue, try !store.missing(of: set).isEmpty, await knowsServers(), try !store.isFetching {
       do { _ = try await fetch(set) } catch { failure = "\(error)" }
-      nextFetch = pass.clock.time + Self.fetchInterval
+      nextFetch = pass.clock.now + Self.fetchInterval
     }
     let missing = try store.missing(of: set)
     guard !missing.isEmpty else { return }

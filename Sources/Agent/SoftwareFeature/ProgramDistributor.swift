@@ -32,9 +32,9 @@ package struct ProgramDistributor: FeatureOperation {
 
   private var role: NodeRole { file.role == .worker ? .worker : .controlPlane }
 
-  /// Returns the folder with a set's programs for this node's role, after fetching them if
+  /// Returns the directory with a set's programs for this node's role, after fetching them if
   /// necessary.
-  package func folder(of set: ProgramSet) async throws -> String {
+  package func path(of set: ProgramSet) async throws -> String {
     try await fetch(set.names(for: role), of: set, from: agent.otherServers, token: nil) { _ in }
   }
 
@@ -54,7 +54,7 @@ package struct ProgramDistributor: FeatureOperation {
     guard changed.isEmpty else {
       throw Failure("the source has another \(joinedList(changed, "and")) than the log", .damaged)
     }
-    return store.folder(of: fetched)
+    return store.path(of: fetched)
   }
 
   // MARK: What a worker fetches later
@@ -103,8 +103,8 @@ package struct ProgramDistributor: FeatureOperation {
 
   // MARK: From other nodes
 
-  /// Fetches some programs of a set from some servers, and returns its folder. A machine of another
-  /// architecture gets a whole set of its own from the source.
+  /// Fetches some programs of a set from some servers, and returns its directory. A machine of
+  /// another architecture gets a whole set of its own from the source.
   /// - Parameter token: the invitation of a node that is no member yet.
   package func fetch(
     _ names: Set<String>, of set: ProgramSet, from servers: [NodeAddress], token: String?,
@@ -112,11 +112,11 @@ package struct ProgramDistributor: FeatureOperation {
   ) async throws -> String {
     guard set.architecture == ProgramStore.architecture else {
       if let own = try store.all.first(where: { $0.release == set.release }) {
-        return store.folder(of: own)
+        return store.path(of: own)
       }
       do {
         let source = try ProgramSource(set.source, into: store)
-        return store.folder(
+        return store.path(
           of: try await source.fetch("\(set.release)", after: set, isCopy: true, progress: progress)
         )
       } catch {
@@ -136,6 +136,6 @@ package struct ProgramDistributor: FeatureOperation {
       }
       try await store.fetch(set, only: names, from: readers, progress: progress)
     }
-    return store.folder(of: set)
+    return store.path(of: set)
   }
 }

@@ -1,3 +1,4 @@
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -15,13 +16,13 @@ struct ProgramFetcher: Keeper {
   let wanted: @Sendable () async throws -> ProgramSet?
   /// What commands on this node need to find its data directory.
   let directoryOption: String
-  /// Returns the folder with the programs.
+  /// Returns the directory with the programs.
   let fetch: @Sendable (ProgramSet) async throws -> String
-  /// Has the node run Kubernetes from a folder, which ends this keeper.
+  /// Has the node run Kubernetes from a directory, which ends this keeper.
   let begin: @Sendable (String) -> Void
   /// Why the node has no programs; nil until it knows that it needs some.
-  var lack: Alert?
-  var nextFetch = Duration.zero
+  var missingAlert: Alert?
+  var nextFetch = Instant.zero
 
   /// Between two downloads, `muster init` can fetch the programs from another source.
   private static let fetchInterval = Duration.seconds(30)
@@ -29,25 +30,25 @@ struct ProgramFetcher: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     guard let set = try await wanted() else { return pass.skip() }
     let node = pass.node
-    if lack == nil {
+    if missingAlert == nil {
       // The download takes minutes, so this pass only announces it.
       note(
         "it is fetching the programs", on: node, fix: "wait until \(node) has them: muster status")
-    } else if pass.clock.time >= nextFetch {
+    } else if pass.clock.now >= nextFetch {
       do { begin(try await fetch(set)) } catch {
         let command = "muster init\(directoryOption) --version \(set.release) --from SOURCE"
         note(
           "\(error)", on: node,
           fix: "on \(node), name a mirror or a folder with the programs: \(command)")
       }
-      nextFetch = pass.clock.time + Self.fetchInterval
+      nextFetch = pass.clock.now + Self.fetchInterval
     }
-    if let lack { pass.report(lack) }
-    pass.again(after: nextFetch - pass.clock.time)
+    if let missingAlert { pass.report(missingAlert) }
+    pass.again(after: nextFetch - pass.clock.now)
   }
 
   private mutating func note(_ reason: String, on node: String, fix: String) {
-    lack = Alert(
+    missingAlert = Alert(
       condition, of: node, text: "Kubernetes is not started on \(node): \(reason)", fix: fix)
   }
 }

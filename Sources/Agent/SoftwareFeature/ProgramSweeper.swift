@@ -17,7 +17,7 @@ struct ProgramSweeper: Keeper {
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     pass.again(after: .seconds(3600))
-    let now = retention.now(on: pass.clock, retention: .seconds(ProgramStore.keepingTime))
+    let now = retention.now(on: pass.clock, retention: ProgramStore.retention)
     let old = try store.superseded(at: now)
     guard !old.isEmpty else { return }
     // Until an upgrade has reached all nodes, the log has the old set, and others may fetch it.

@@ -1,3 +1,4 @@
+import Basics
 import Components
 import Logging
 import Membership
@@ -14,7 +15,7 @@ struct SharedImageKeeper: Keeper {
   let source: any TarballSource
   /// The settings that were last applied.
   var earlier: [String: Tarball]?
-  var unusedSince: [String: Duration] = [:]
+  var unusedSince: [String: Instant] = [:]
 
   var signals: [VersionSignal] { [components.changes] }
 
@@ -24,13 +25,13 @@ struct SharedImageKeeper: Keeper {
   private static let importInterval = Duration.seconds(10)
   private static let startInterval = Duration.seconds(1)
   /// A tarball that no setting names may be one of an import, or of a rollout that is taken back.
-  private static let keepingTime = Duration.seconds(3600)
+  private static let retention = Duration.seconds(3600)
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     pass.again(after: Self.checkInterval)
     guard let wanted = await components.wantedTarballs else { return pass.skip() }
     try await follow(wanted, &pass)
-    try sweep(except: wanted, at: pass.clock.time)
+    try sweep(except: wanted, at: pass.clock.now)
   }
 
   private mutating func follow(_ wanted: [String: Tarball], _ pass: inout KeeperPass) async throws {
@@ -40,7 +41,9 @@ struct SharedImageKeeper: Keeper {
     }
 
     let (problems, failure) = try await apply(wanted, with: importer)
-    let alert = problems.min { $0.key < $1.key }.map { lack(of: $0.key, $0.value, on: pass.node) }
+    let alert = problems.min { $0.key < $1.key }.map {
+      missingAlert(of: $0.key, $0.value, on: pass.node)
+    }
     let isNew = problems.keys.contains { earlier != nil && earlier?[$0] != wanted[$0] }
     if wanted != earlier || problems.isEmpty {
       components.prerequisites.noteTarballs(wanted, problem: isNew ? alert?.text : nil)
@@ -50,13 +53,13 @@ struct SharedImageKeeper: Keeper {
       source.servesOthers
       ? await keepCopies(of: wanted.filter { problems[$0.key] == nil }, on: pass.node) : nil
     if let alert { pass.report(alert) }
-    if let missing { pass.suspect(missing, patience: Self.checkInterval * 2) }
+    if let missing { pass.suspect(missing, gracePeriod: Self.checkInterval * 2) }
     if alert != nil { pass.again(after: Self.importInterval) }
     // A containerd that has just started does not answer yet.
     if alert == nil, let failure { throw Failure.unanswered(failure) }
   }
 
-  private func lack(of key: String, _ reason: String, on node: String, as form: String = "")
+  private func missingAlert(of key: String, _ reason: String, on node: String, as form: String = "")
     -> Alert
   {
     let image = key.trimmingPrefix(SettingKey.image)
@@ -134,17 +137,19 @@ struct SharedImageKeeper: Keeper {
     for (key, tarball) in all.sorted(by: { $0.key < $1.key }) {
       do { try await source.fetch(tarball) } catch {
         alert =
-          alert ?? lack(of: key, "\(error)", on: node, as: "the copy for backups and new nodes of ")
+          alert
+          ?? missingAlert(
+            of: key, "\(error)", on: node, as: "the copy for backups and new nodes of ")
       }
     }
     return alert
   }
 
-  private mutating func sweep(except wanted: [String: Tarball], at now: Duration) throws {
+  private mutating func sweep(except wanted: [String: Tarball], at now: Instant) throws {
     let used = wanted.values.map(source.path)
     let unused = try source.files.filter { file in !used.contains(where: file.hasPrefix) }
     unusedSince = unused.reduce(into: [:]) { [unusedSince] in $0[$1] = unusedSince[$1] ?? now }
-    for (file, start) in unusedSince where now - start >= Self.keepingTime {
+    for (file, start) in unusedSince where now - start >= Self.retention {
       try source.delete(file)
     }
   }

@@ -47,7 +47,7 @@ package struct Software: AgentFeature {
     {
       lacks.append(
         MissingArtifact("the programs of Kubernetes") {
-          _ = try await ProgramDistributor(agent).folder(of: set)
+          _ = try await ProgramDistributor(agent).path(of: set)
         })
     }
     let uses = [(Pin.restic, SettingKey.backupTarget), (.lego, SettingTable.rows.acmeEmail.name)]

@@ -19,7 +19,7 @@ struct BackupSearch: FeatureOperation {
   func backups(of volume: String) async throws -> [StoredBackup] {
     _ = try VolumeDirectories(directory).path(of: volume)
     let repository = try await VolumeCalls(agent).repository(of: volume, in: cluster.setup)
-    try await repository.requireSharedFolder()
+    try await repository.requireSharedDirectory()
     let all = try await repository.backups()
     return all.filter { $0.belongs(to: cluster) }.newestFirst(at: .now)
       + all.filter { !$0.belongs(to: cluster) }.sorted { $0.time > $1.time }

@@ -14,19 +14,20 @@ struct CopyKeeper: Keeper, FeatureOperation {
   let longestPass = Duration.seconds(3600)
   let agent: any NodeAccess
   /// When it next asks the cluster which claims have turned their backups off.
-  var nextQuestion = Duration.zero
+  var nextQuestion = Instant.zero
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let folders = VolumeDirectories(directory)
+    let directories = VolumeDirectories(directory)
     pass.again(after: .seconds(5))
-    try await PersistentCopies(folders).tidy(at: pass.clock.wall)
-    for folder in try await TransferDirectory.all(in: folders)
-    where try await agent.place(of: folder.volume).way?.group != folder.group {
-      try await folder.remove()
+    try await PersistentCopies(directories).tidy(at: pass.clock.wall)
+    for transferDirectory in try await TransferDirectory.all(in: directories)
+    where try await agent.place(of: transferDirectory.volume).way?.group != transferDirectory.group
+    {
+      try await transferDirectory.remove()
     }
-    guard pass.clock.time >= nextQuestion else { return }
-    try await PersistentCopies(folders).remove(where: isOptedOut)
-    nextQuestion = pass.clock.time + .seconds(300)
+    guard pass.clock.now >= nextQuestion else { return }
+    try await PersistentCopies(directories).remove(where: isOptedOut)
+    nextQuestion = pass.clock.now + .seconds(300)
   }
 
   private func isOptedOut(_ volume: String) async throws -> Bool {

@@ -58,7 +58,7 @@ struct FullCheck: FeatureOperation {
     let title = title(of: name, among: rows)
     do {
       let repository = try await VolumeCalls(agent).repository(of: name, in: setup)
-      try await repository.requireSharedFolder()
+      try await repository.requireSharedDirectory()
       // The others may have gone to an earlier target, or an operator may have deleted them.
       let mustExist = setup.newestBackup(of: name) != nil
       if !mustExist, try await !repository.exists() { return nil }

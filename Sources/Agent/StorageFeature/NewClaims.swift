@@ -63,15 +63,15 @@ struct NewClaims: FeatureOperation {
   }
 
   /// Adds what becomes of these claims to their plans. A trial's volume is never retained.
-  func completing(_ plans: [TransferPlanner.Planned]) -> [TransferPlanner.Planned] {
+  func completing(_ plans: [TransferPlanner.PlannedTransfer]) -> [TransferPlanner.PlannedTransfer] {
     var plans = plans
     for (place, plan) in plans.enumerated() {
       guard let (claim, present) = claims.first(where: { $0.0.fullName == plan.transfer.claim })
       else { continue }
       let saved = plan.isOriginal ? plan.shape?.reclaimPolicy : nil
       let policy = present.flatMap { classes[$0.spec.storageClassName]?.reclaimPolicy }
-      let wishes = [saved, policy]
-      if wishes.contains("Retain") { plans[place].transfer.reclaimPolicy = "Retain" }
+      let policies = [saved, policy]
+      if policies.contains("Retain") { plans[place].transfer.reclaimPolicy = "Retain" }
       guard present == nil else { continue }
       if !plan.isOriginal {
         plans[place].sentence +=
@@ -87,7 +87,7 @@ struct NewClaims: FeatureOperation {
     return plans
   }
 
-  func create(for plans: [TransferPlanner.Planned]) async throws {
+  func create(for plans: [TransferPlanner.PlannedTransfer]) async throws {
     for (var claim, present) in claims {
       let plan = plans.first { $0.transfer.claim == claim.fullName }
       claim.metadata.annotations[Self.annotation] = plan?.transfer.original

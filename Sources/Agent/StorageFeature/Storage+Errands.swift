@@ -17,13 +17,14 @@ extension Storage {
     }
     func perform(_ request: VolumeRequest, on id: NodeID) async throws -> ErrandResult {
       let path = try await calls.perform(request, on: member(id))
-      return path.isEmpty ? .noFolder : .folder(path: path)
+      return path.isEmpty ? .noDirectory : .directory(path: path)
     }
 
     return switch errand {
-    case .makeFolder(let volume, let id): try await perform(VolumeRequest(.make, volume), on: id)
-    case .findFolder(let volume, let id): try await perform(VolumeRequest(.find, volume), on: id)
-    case .trashFolder(let volume, let id): try await perform(VolumeRequest(.trash, volume), on: id)
+    case .makeDirectory(let volume, let id): try await perform(VolumeRequest(.make, volume), on: id)
+    case .findDirectory(let volume, let id): try await perform(VolumeRequest(.find, volume), on: id)
+    case .trashDirectory(let volume, let id):
+      try await perform(VolumeRequest(.trash, volume), on: id)
     case .volumeJob(let job, let id):
       .jobEnded(try await finish(job, on: member(id), in: cluster))
     }

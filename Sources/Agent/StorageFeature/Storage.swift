@@ -11,7 +11,7 @@ package struct Storage: AgentFeature {
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
-  private var folders: VolumeDirectories { VolumeDirectories(agent.directory) }
+  private var directories: VolumeDirectories { VolumeDirectories(agent.directory) }
 
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
@@ -20,7 +20,7 @@ package struct Storage: AgentFeature {
       [
         CopyKeeper(agent: agent),
         TrashKeeper(
-          folders: folders, ages: TrashAges(agent.directory),
+          directories: directories, ages: TrashAges(agent.directory),
           givesWay: { await trashGivesWay(components) }),
       ]
     case .worker, .noComponents: []
@@ -66,9 +66,9 @@ package struct Storage: AgentFeature {
   /// The routes of other nodes.
   private func work<Server: RouteServer>(on server: Server) -> [Server.Served] {
     [
-      server.answer(API.volume) { try await folders.perform($0.body, at: .now) },
+      server.answer(API.volume) { try await directories.perform($0.body, at: .now) },
       server.answer(API.volumeInventory) {
-        try await folders.inventory(of: $0.query[.volume], at: .now)
+        try await directories.inventory(of: $0.query[.volume], at: .now)
       },
       server.answer(API.volumeJob) {
         try await VolumeJobRunner(agent).take($0.body(upTo: JobRequest.sizeLimit))

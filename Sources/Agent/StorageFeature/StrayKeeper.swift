@@ -5,13 +5,13 @@ import PlainText
 import Platform
 import Projections
 
-/// Names the second folders of volumes. A log that was restored or recovered may lack a move, and
-/// then the newer data is on a node where no pod looks for it. So it is after a node's rename.
+/// Names the second directories of volumes. A log that was restored or recovered may lack a move,
+/// and then the newer data is on a node where no pod looks for it. So it is after a node's rename.
 struct StrayKeeper: Keeper, FeatureOperation {
   let condition: ConditionID = "volume-strays"
   let duty = "look for second folders of volumes"
   let agent: any NodeAccess
-  /// The members that have none. Only a move brings a folder to them, and the log knows that.
+  /// The members that have none. Only a move brings a directory to them, and the log knows that.
   var clean: Set<NodeID> = []
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
@@ -49,7 +49,7 @@ struct StrayKeeper: Keeper, FeatureOperation {
 }
 
 extension VolumeList {
-  /// Returns the folders of a node that no volume has there, and that no transfer explains.
+  /// Returns the directories of a node that no volume has there, and that no transfer explains.
   func strays(in inventory: VolumeInventory, on node: String, _ cluster: Cluster) -> [Stray] {
     let state = cluster.setup.volumes
     let rows = Dictionary(volumes.map { ($0.volume, $0) }) { first, _ in first }

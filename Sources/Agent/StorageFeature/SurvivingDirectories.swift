@@ -8,7 +8,7 @@ import Platform
 import Projections
 import VolumeRules
 
-/// The folders on the nodes that a restore passes over, although they may have later writes.
+/// The directories on the nodes that a restore passes over, although they may have later writes.
 struct SurvivingDirectories {
   private let volumes: [PersistentVolume]
   private let inventories: [(key: String, value: VolumeInventory)]
@@ -24,18 +24,18 @@ struct SurvivingDirectories {
     silent = members.map(\.name).filter { answers[$0] == nil }
   }
 
-  /// Returns a line for each folder of a backup's claim.
+  /// Returns a line for each directory of a backup's claim.
   func remarks(beside backup: StoredBackup) -> [String] {
     let released = volumes.filter { $0.isReleased && $0.claim == backup.claim }.map(\.fullName)
     let names = Set(released + [backup.volume])
-    let age = (Timestamp.now.milliseconds - backup.latestTime.milliseconds) / 1000
+    let age = (Timestamp.now - backup.latestTime).wholeSeconds
     var lines: [String] = []
     for (node, inventory) in inventories {
       for name in names.intersection(inventory.names ?? Array(inventory.sizes.keys)).sorted() {
         let advice = released.contains(name) ? ". \(Self.advice(toBind: name))" : ""
         lines.append(Self.warning(about: "\(inventory.folder)/\(name)", on: node) + advice)
       }
-      // A folder that went to the trash before the backup has no later writes.
+      // A directory that went to the trash before the backup has no later writes.
       for entry in inventory.trash
       where names.contains(VolumeInventory.volume(at: entry.path)) && entry.ageSeconds <= age + 1 {
         lines.append(Self.warning(about: entry.path, on: node))

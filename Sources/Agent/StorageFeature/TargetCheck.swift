@@ -26,7 +26,7 @@ package struct TargetCheck: FeatureOperation {
     let isNew = target != cluster.setup[\.backupTarget]
     do {
       if isNew { try requireHost(in: target) }
-      if target.isFolder { try await requireMounted(target) }
+      if target.isDirectory { try await requireMounted(target) }
       let repository = try await VolumeCalls(agent).repository(of: SavedData.cluster, in: setup)
       try await repository.prepare()
       guard isNew, let warning = try await warning(ofOthersIn: repository, cluster) else {

@@ -10,7 +10,7 @@ import VolumeRules
 
 /// Carries out `muster volume move --cancel`. A claim takes its whole group with it.
 struct TransferCanceller: FeatureOperation {
-  private typealias Transfer = KubernetesSetup.Dated<VolumeTransfer>
+  private typealias Transfer = KubernetesSetup.Indexed<VolumeTransfer>
 
   let agent: any NodeAccess
   let change: VolumeChange

@@ -24,14 +24,14 @@ struct TransferOperation: FeatureOperation {
     if change.action == .cancel {
       return try await TransferCanceller(agent: agent, change: change, actor: actor).run(report)
     }
-    let plans: [TransferPlanner.Planned]
+    let plans: [TransferPlanner.PlannedTransfer]
     let check: TransferCheck
     let new: NewClaims
     do {
       new = try await NewClaims(for: change, agent)
-      let planning = TransferPlanner(agent, adding: new.volumes)
-      check = try await planning.check(change.claims, in: cluster)
-      plans = new.completing(try await planning.plans(for: change, check))
+      let planner = TransferPlanner(agent, adding: new.volumes)
+      check = try await planner.check(change.claims, in: cluster)
+      plans = new.completing(try await planner.plans(for: change, check))
     } catch {
       let isRefusal = error is TransferCheck.Obstacle
       throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)
@@ -78,7 +78,8 @@ struct TransferOperation: FeatureOperation {
     throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
   }
 
-  private func reason(for plan: TransferPlanner.Planned, of change: VolumeChange) -> String {
+  private func reason(for plan: TransferPlanner.PlannedTransfer, of change: VolumeChange) -> String
+  {
     guard recordsPlans else { return change.reason }
     let text = "\(change.reason): \(plan.sentence.replacing("\n", with: "; "))"
     return String(decoding: text.utf8.prefix(1000), as: UTF8.self)

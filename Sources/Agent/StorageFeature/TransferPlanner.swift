@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import ControllerKit
 import KubernetesClient
 import KubernetesObjects
 import Membership
@@ -14,7 +15,7 @@ import Volumes
 /// changes nothing.
 struct TransferPlanner: FeatureOperation {
   /// A transfer that can begin.
-  struct Planned {
+  struct PlannedTransfer {
     var transfer: VolumeTransfer
     var size: Int64?
     /// What it does, for the operator.
@@ -26,7 +27,7 @@ struct TransferPlanner: FeatureOperation {
 
   let agent: any NodeAccess
 
-  /// Those of `NewClaims`.
+  /// The volumes that `NewClaims` plans to create.
   private let newVolumes: [PersistentVolume]
 
   init(_ agent: any NodeAccess, adding newVolumes: [PersistentVolume] = []) {
@@ -36,7 +37,7 @@ struct TransferPlanner: FeatureOperation {
 
   private var calls: VolumeCalls { VolumeCalls(agent) }
 
-  func plans(for change: VolumeChange, _ check: TransferCheck) async throws -> [Planned] {
+  func plans(for change: VolumeChange, _ check: TransferCheck) async throws -> [PlannedTransfer] {
     try requireResting(check)
     var plans =
       change.action == .move
@@ -63,7 +64,8 @@ struct TransferPlanner: FeatureOperation {
   }
 
   /// Makes the transfers one group, unless a node of release 0.4.0 would have to take part.
-  private func grouped(_ plans: [Planned], in cluster: Cluster) throws -> [Planned] {
+  private func grouped(_ plans: [PlannedTransfer], in cluster: Cluster) throws -> [PlannedTransfer]
+  {
     var ends = plans.map(\.transfer.to)
     for case .node(let source) in plans.map(\.transfer.origin) { ends.append(source) }
     let outdated = Set(
@@ -129,7 +131,8 @@ struct TransferPlanner: FeatureOperation {
   }
 
   /// - Returns: what that node has.
-  private func requireRoom(for plans: [Planned], on target: Member, isForced: Bool) async throws
+  private func requireRoom(for plans: [PlannedTransfer], on target: Member, isForced: Bool)
+    async throws
     -> VolumeInventory
   {
     let inventory = try await calls.inventory(of: VolumeInventory.onlyRoom, on: target)
@@ -151,13 +154,15 @@ struct TransferPlanner: FeatureOperation {
 
   // MARK: A move
 
-  private func planMove(_ change: VolumeChange, _ check: TransferCheck) async throws -> [Planned] {
+  private func planMove(_ change: VolumeChange, _ check: TransferCheck) async throws
+    -> [PlannedTransfer]
+  {
     let cluster = check.cluster
     let name = cluster.node(matching: change.node ?? "")?.name
     let leaving = check.volumes.filter { $0.node(in: cluster) != name || $0.isLost }
     guard !leaving.isEmpty else { return [] }
     let target = try check.target(named: change.node ?? "", isForced: change.isForced)
-    var plans: [Planned] = []
+    var plans: [PlannedTransfer] = []
     for volume in leaving {
       let from = volume.node(in: cluster)
       guard change.usesFolder != true, check.isInReach(volume),
@@ -171,7 +176,7 @@ struct TransferPlanner: FeatureOperation {
       }
       let size = try await calls.inventory(of: volume.fullName, on: source).sizes[volume.fullName]
       plans.append(
-        Planned(
+        PlannedTransfer(
           transfer: transfer(of: volume, to: target, .node(source.id), in: cluster), size: size,
           sentence: "\(volume.claim) (\(VolumeList.text(ofSize: size))) moves from \(from) to "
             + target.name))
@@ -179,9 +184,10 @@ struct TransferPlanner: FeatureOperation {
     return plans
   }
 
-  /// Another node than its own may have the folder of a volume, as after the restore of a cluster.
+  /// Another node than its own may have the directory of a volume, as after the restore of a
+  /// cluster.
   private func planAdoption(of volume: PersistentVolume, by target: Member, _ check: TransferCheck)
-    async throws -> Planned
+    async throws -> PlannedTransfer
   {
     if !check.isInReach(volume) { try check.requireAbandoned(volume) }
     let from = volume.node(in: check.cluster)
@@ -195,14 +201,15 @@ struct TransferPlanner: FeatureOperation {
         "\(from) cannot send \(volume.claim): it is gone, or has lost the folder. To go back to a "
           + "backup: muster volume restore \(volume.claim) --node \(target.name)", .refused)
     }
-    return Planned(
+    return PlannedTransfer(
       transfer: transfer(of: volume, to: target, .alreadyThere, in: check.cluster),
       sentence: "\(volume.claim) gets the folder that \(target.name) has of it")
   }
 
   // MARK: A restore
 
-  private func planRestore(_ change: VolumeChange, _ check: TransferCheck) async throws -> [Planned]
+  private func planRestore(_ change: VolumeChange, _ check: TransferCheck) async throws
+    -> [PlannedTransfer]
   {
     let cluster = check.cluster
     let existing = try await agent.kubernetes.list(PersistentVolume.allManaged)
@@ -219,7 +226,7 @@ struct TransferPlanner: FeatureOperation {
       return existing.first { others.contains($0.fullName) }?.node(in: cluster)
     }
     let backups = try targets.map { try choice.backup(for: $0.0.claim) }
-    // A claim that has its folder needs no other one, and neither does a trial.
+    // A claim that has its directory needs no other one, and neither does a trial.
     let needy = zip(targets.map(\.0), backups).filter {
       !check.isInReach($0) && $0.claim == $1.claim
     }
@@ -246,7 +253,7 @@ struct TransferPlanner: FeatureOperation {
   private func plan(
     for volume: PersistentVolume, on target: Member, from backup: StoredBackup,
     _ check: TransferCheck
-  ) -> Planned {
+  ) -> PlannedTransfer {
     let cluster = check.cluster
     var transfer = transfer(of: volume, to: target, .backup(snapshot: backup.id), in: cluster)
     let moment = "\(backup.time.rfc3339)\(backup.kind.mark) on \(target.name)"
@@ -264,7 +271,7 @@ struct TransferPlanner: FeatureOperation {
     if backup.correctedTime == nil { sentence += age }
     if let size = backup.size { sentence += "; that backup has \(VolumeList.text(ofSize: size))" }
     if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
-    return Planned(transfer: transfer, size: backup.size, sentence: sentence)
+    return PlannedTransfer(transfer: transfer, size: backup.size, sentence: sentence)
   }
 
   /// Without `--node`, a volume stays on its node if that is up. The others go to one node.

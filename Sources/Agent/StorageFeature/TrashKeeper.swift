@@ -1,3 +1,4 @@
+import Basics
 import Logging
 import Membership
 import NodeKit
@@ -11,7 +12,7 @@ struct TrashKeeper: Keeper {
   let condition: ConditionID = "trash"
   let duty = "tidy the folders of the volumes"
   let longestPass = Duration.seconds(3600)
-  let folders: VolumeDirectories
+  let directories: VolumeDirectories
   var ages: TrashAges
   /// Returns the setting `trash-gives-way`. It is asked before each deletion.
   let givesWay: @Sendable () async -> Bool
@@ -32,9 +33,9 @@ struct TrashKeeper: Keeper {
   /// What lasts from one pass to the next.
   struct State {
     /// Nil before the first pass.
-    var givesWayFrom: Duration?
+    var givesWayFrom: Instant?
     var isSecured = false
-    var nextSweep = Duration.zero
+    var nextSweep = Instant.zero
     /// What has begun to leave early, and is not in the record yet.
     var unrecorded: VolumeDirectories.TrashEntry?
     /// The size of the trash, for as long as it has these entries.
@@ -42,10 +43,10 @@ struct TrashKeeper: Keeper {
   }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let now = pass.clock.time
+    let now = pass.clock.now
     if state.givesWayFrom == nil {
       // What is deleted from now on belongs to no restored cluster.
-      let isEmpty = try await folders.trashEntries().isEmpty
+      let isEmpty = try await directories.trashEntries().isEmpty
       state.givesWayFrom = isEmpty ? now : now + Self.startDelay
     }
     pass.again(after: Self.lookInterval)
@@ -53,9 +54,9 @@ struct TrashKeeper: Keeper {
     try await tryAll(Step.allCases) { step in
       switch step {
       case .secure:
-        if !state.isSecured { try await folders.secure() }
+        if !state.isSecured { try await directories.secure() }
         state.isSecured = true
-      case .removeLeftovers: if sweeps { try await folders.removeLeftovers() }
+      case .removeLeftovers: if sweeps { try await directories.removeLeftovers() }
       case .expire: if sweeps { try await expire(at: now) }
       case .giveWay: if now >= state.givesWayFrom ?? now { try await giveWay(pass) }
       case .warn:
@@ -67,29 +68,29 @@ struct TrashKeeper: Keeper {
     if sweeps { state.nextSweep = now + Self.sweepInterval }
   }
 
-  private mutating func expire(at now: Duration) async throws {
-    let entries = try await folders.trashEntries()
+  private mutating func expire(at now: Instant) async throws {
+    let entries = try await directories.trashEntries()
     try await ages.count(entries, at: now)
-    for entry in entries where folders.isHalfDeleted(entry) || ages.hasExpired(entry) {
-      try await folders.delete(entry)
+    for entry in entries where directories.isHalfDeleted(entry) || ages.hasExpired(entry) {
+      try await directories.delete(entry)
     }
   }
 
   private mutating func giveWay(_ pass: KeeperPass) async throws {
     // A copy for backups goes first, since it can be made again.
     if try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
-      try await PersistentCopies(folders).giveWay()
+      try await PersistentCopies(directories).giveWay()
     {
       return
     }
     while try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
       let oldest = state.measured.entries.min(by: { $0.deleted < $1.deleted })
     {
-      if !folders.isHalfDeleted(oldest) {
+      if !directories.isHalfDeleted(oldest) {
         try await recordDeletion(pass)
         state.unrecorded = oldest
       }
-      try await folders.delete(oldest)
+      try await directories.delete(oldest)
     }
     try await recordDeletion(pass)
   }
@@ -97,8 +98,8 @@ struct TrashKeeper: Keeper {
   /// It follows the deletion, since a full disk may have no room for the record before.
   private mutating func recordDeletion(_ pass: KeeperPass) async throws {
     guard let entry = state.unrecorded else { return }
-    if try await !folders.trashEntries().contains(entry) {
-      try await folders.recordEarlyDeletion(of: entry.volume, at: pass.clock.wall)
+    if try await !directories.trashEntries().contains(entry) {
+      try await directories.recordEarlyDeletion(of: entry.volume, at: pass.clock.wall)
       pass.logger.notice(
         "the disk is nearly full, so the deleted volume \(entry.volume) left the trash early")
     }
@@ -107,13 +108,13 @@ struct TrashKeeper: Keeper {
 
   /// Returns the disk if less than that percentage is free, and the trash takes a notable part.
   private mutating func crowdedDisk(below percent: Int) async throws -> DiskSpace? {
-    let disk = try await LocalMachine.read(folders.trash) { path in
+    let disk = try await LocalMachine.read(directories.trash) { path in
       try PathReader.exists(path) ? LocalMachine.space(at: path) : nil
     }
     guard let disk, disk.free < disk.size / 100 * percent else { return nil }
-    let entries = try await folders.trashEntries()
+    let entries = try await directories.trashEntries()
     if entries != state.measured.entries {
-      state.measured = (entries, try await folders.trashSize())
+      state.measured = (entries, try await directories.trashSize())
     }
     return state.measured.size > disk.size / 100 * Self.notablePercent ? disk : nil
   }
@@ -124,6 +125,6 @@ struct TrashKeeper: Keeper {
       condition, of: node,
       text: "the disk of the volumes on \(node) is \(used) % full, and deleted volumes take "
         + "\(state.measured.size >> 20) MiB in its trash",
-      fix: "to delete them for good, on \(node): rm -r \(shellQuoted(folders.trash))")
+      fix: "to delete them for good, on \(node): rm -r \(shellQuoted(directories.trash))")
   }
 }

@@ -22,7 +22,7 @@ package struct VolumeCalls: FeatureOperation {
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
-  /// Has a node act on a volume's folder, and returns its path; empty if there is none.
+  /// Has a node act on a volume's directory, and returns its path; empty if there is none.
   package func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
     let path = try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
       try await VolumeDirectories(directory).perform(request, at: .now)

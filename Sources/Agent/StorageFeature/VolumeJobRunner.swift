@@ -11,14 +11,15 @@ import Platform
 import Projections
 import Volumes
 
-/// This node's part in backups and transfers. The leader only says when to look: whether a folder
-/// is sent, replaced or retired follows from a confirmed log, so a deposed leader can cause none.
+/// This node's part in backups and transfers. The leader only says when to look: whether a
+/// directory is sent, replaced or retired follows from a confirmed log, so a deposed leader can
+/// cause none.
 struct VolumeJobRunner: FeatureOperation {
   let agent: any NodeAccess
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
-  private var folders: VolumeDirectories { VolumeDirectories(directory) }
+  private var directories: VolumeDirectories { VolumeDirectories(directory) }
 
   /// Starts a job unless it has begun, and waits some seconds for its end; nil while it runs.
   func take(_ request: JobRequest) async throws -> VolumeJobResult? {
@@ -28,7 +29,7 @@ struct VolumeJobRunner: FeatureOperation {
     }
     switch request.job {
     case .retire, .transfer(_, _, .installing, _):
-      // These are repeated until they succeed, and a retired folder may be back.
+      // These are repeated until they succeed, and a retired directory may be back.
       if result != nil { agent.jobs.forget(job) }
       if let problem = result?.problem { throw Failure(problem) }
     default: break
@@ -50,12 +51,12 @@ struct VolumeJobRunner: FeatureOperation {
   }
 
   func run(_ request: JobRequest) async throws -> VolumeJobResult {
-    let terms = request.terms ?? BackupJobContext(at: .now)
+    let jobContext = request.terms ?? BackupJobContext(at: .now)
     let receiving = VolumeReceiver(agent: agent) { try await opener(for: request)($0) }
     switch request.job {
     case .saveVolumes(_, let volumes):
       var saver = try await VolumeSaver(
-        folders, of: file.cluster, terms, repository: opener(for: request)
+        directories, of: file.cluster, jobContext, repository: opener(for: request)
       )
       if let limit = await longestPause(for: volumes.map(\.claim)) { saver.limitPause(to: limit) }
       return await saver.save(volumes)
@@ -63,7 +64,7 @@ struct VolumeJobRunner: FeatureOperation {
       let repository = try await opener(for: request)(SavedData.cluster)
       let key = request.access?.passwords[SavedData.cluster] ?? ""
       return await ClusterSnapshot(in: repository, of: directory).save(
-        of: file.cluster, key: key, terms)
+        of: file.cluster, key: key, jobContext)
     case .transfer(let volumes, let group, let stage, _):
       try await receiving.take(stage, of: volumes, in: group)
     case .receive(let volume, let index): try await receiving.receiveAlone(volume, index)
@@ -98,11 +99,11 @@ struct VolumeJobRunner: FeatureOperation {
   }
 
   private func retire(_ volume: String) async throws {
-    guard try await folders.has(volume) else { return }
+    guard try await directories.has(volume) else { return }
     try await VolumeSender(agent).requireUnmounted(volume)
     let place = try await agent.place(of: volume)
     guard let home = place.node, home != settings.name, place.way == nil else { return }
-    try await folders.discard(volume, because: .moved, at: .now)
+    try await directories.discard(volume, because: .moved, at: .now)
     logger.notice("the volume \(volume) is on \(home), so its folder here went to the trash")
   }
 }

@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import ControllerKit
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -40,7 +41,7 @@ package struct VolumeQueries: FeatureOperation {
     return list
   }
 
-  /// Adds the folders that a node has beside its volumes.
+  /// Adds the directories that a node has beside its volumes.
   private func add(
     _ inventory: VolumeInventory, of node: String, to list: inout VolumeList, _ cluster: Cluster
   ) {
@@ -116,7 +117,7 @@ package struct VolumeQueries: FeatureOperation {
       nodes: client.list(Node.all), cluster, at: .now)
   }
 
-  /// Returns the members that can be asked for their folders.
+  /// Returns the members that can be asked for their directories.
   func members(of cluster: Cluster) -> [Member] {
     cluster.nodes.filter { $0.isActive && $0.hasVolumeJobs && !cluster.setup.isDown($0) }
   }
@@ -166,7 +167,7 @@ package struct VolumeQueries: FeatureOperation {
 }
 
 extension VolumeInventory {
-  /// Returns the volume that a copy or a folder in the trash is of.
+  /// Returns the volume that a copy or a directory in the trash is of.
   static func volume(at path: String) -> String {
     String(path.split(separator: "/").last?.prefix { $0 != "." } ?? "")
   }

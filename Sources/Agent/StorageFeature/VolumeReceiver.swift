@@ -9,7 +9,7 @@ import Volumes
 
 /// The part of the node that gets volumes in a move or a restore.
 struct VolumeReceiver: FeatureOperation {
-  private typealias Wish = @Sendable (VolumeLocation.Way) -> Bool
+  private typealias TransferFilter = @Sendable (VolumeLocation.ActiveTransfer) -> Bool
 
   private static let lookInterval = Duration.seconds(3)
   private static let unmountLimit = Duration.seconds(300)
@@ -19,22 +19,22 @@ struct VolumeReceiver: FeatureOperation {
   let agent: any NodeAccess
   let repository: @Sendable (_ volume: String) async throws -> ResticRepository
 
-  private var folders: VolumeDirectories { VolumeDirectories(directory) }
+  private var directories: VolumeDirectories { VolumeDirectories(directory) }
 
   // MARK: A group
 
   /// Does a stage's work, which may have been done before.
   func take(_ stage: TransferStage, of volumes: [String], in group: UInt64) async throws {
     guard let first = volumes.first else { return }
-    let wish: Wish = { $0.group == group && $0.stage == stage }
-    try await whileWanted(first, wish) {
-      var parts: [(TransferDirectory, VolumeLocation.Way)] = []
+    let isWanted: TransferFilter = { $0.group == group && $0.stage == stage }
+    try await whileWanted(first, isWanted) {
+      var parts: [(TransferDirectory, VolumeLocation.ActiveTransfer)] = []
       for volume in volumes {
-        let way = try await way(of: volume, wish)
+        let transfer = try await transfer(of: volume, isWanted)
         if stage != .copying { try await awaitUnmounted(volume) }
-        if way.snapshot != nil || way.source != nil {
-          parts.append((try TransferDirectory(of: volume, in: group, folders), way))
-        } else if try await !folders.has(volume) {
+        if transfer.snapshot != nil || transfer.source != nil {
+          parts.append((try TransferDirectory(of: volume, in: group, directories), transfer))
+        } else if try await !directories.has(volume) {
           throw Failure("it lacks the folder")
         }
       }
@@ -47,17 +47,20 @@ struct VolumeReceiver: FeatureOperation {
     }
   }
 
-  private func fetch(_ parts: [(TransferDirectory, VolumeLocation.Way)], isLast: Bool) async throws
+  private func fetch(_ parts: [(TransferDirectory, VolumeLocation.ActiveTransfer)], isLast: Bool)
+    async throws
   {
-    for (folder, way) in parts where try await !folder.isWhole {
-      guard let source = way.source?.node?.preferring(settings.peers) else {
-        try await folder.restore(
-          way.snapshot ?? "", from: existingRepository(of: way.original ?? folder.volume))
+    for (transferDirectory, transfer) in parts where try await !transferDirectory.isWhole {
+      guard let source = transfer.source?.node?.preferring(settings.peers) else {
+        try await transferDirectory.restore(
+          transfer.snapshot ?? "",
+          from: existingRepository(of: transfer.original ?? transferDirectory.volume))
         continue
       }
-      try await folder.receive { since, pass, pipe in
-        let route = API.volumeChanges.with(.volume, folder.volume).with(.since, since).with(
-          .pass, pass)
+      try await transferDirectory.receive { since, pass, pipe in
+        let route = API.volumeChanges.with(.volume, transferDirectory.volume).with(.since, since)
+          .with(
+            .pass, pass)
         do { try await pull(route, from: source, into: pipe) } catch
           where error.exitStatus == .unreachable
         {
@@ -65,32 +68,33 @@ struct VolumeReceiver: FeatureOperation {
         }
       }
       guard isLast else { continue }
-      let route = API.volumeDigest.with(.volume, folder.volume).with(.countsAliases, false)
-      try await folder.verify { try await digest(route, at: source) }
+      let route = API.volumeDigest.with(.volume, transferDirectory.volume).with(
+        .countsAliases, false)
+      try await transferDirectory.verify { try await digest(route, at: source) }
     }
   }
 
   // MARK: A volume without a group
 
   func receiveAlone(_ volume: String, _ index: UInt64) async throws {
-    let wish: Wish = { $0.index == index }
-    try await whileWanted(volume, wish) {
-      let way = try await way(of: volume, wish)
+    let isWanted: TransferFilter = { $0.index == index }
+    try await whileWanted(volume, isWanted) {
+      let transfer = try await transfer(of: volume, isWanted)
       func confirm() async throws {
         try await awaitUnmounted(volume)
-        _ = try await self.way(of: volume, wish)
+        _ = try await self.transfer(of: volume, isWanted)
       }
-      if let snapshot = way.snapshot {
-        try await folders.restore(
+      if let snapshot = transfer.snapshot {
+        try await directories.restore(
           volume, from: existingRepository(of: volume), snapshot: snapshot, confirm: confirm)
-      } else if let source = way.source?.node?.preferring(settings.peers) {
+      } else if let source = transfer.source?.node?.preferring(settings.peers) {
         let content = API.volumeContent.with(.volume, volume)
-        try await folders.receive(
+        try await directories.receive(
           volume,
           archive: { try await pull(content, from: source, into: $0) },
           digest: { try await digest(API.volumeDigest.with(.volume, volume), at: source) },
           confirm: confirm)
-      } else if try await !folders.has(volume) {
+      } else if try await !directories.has(volume) {
         throw Failure("it lacks the folder")
       }
     }
@@ -99,13 +103,15 @@ struct VolumeReceiver: FeatureOperation {
   // MARK: What the log says
 
   /// Returns the transfer if it is under way, and for this node. It waits for a leader.
-  private func way(of volume: String, _ isWanted: Wish) async throws -> VolumeLocation.Way {
+  private func transfer(of volume: String, _ isWanted: TransferFilter) async throws
+    -> VolumeLocation.ActiveTransfer
+  {
     while true {
       do {
-        guard let way = try await agent.place(of: volume).way, isWanted(way),
-          way.receiver == agent.key?.description
+        guard let transfer = try await agent.place(of: volume).way, isWanted(transfer),
+          transfer.receiver == agent.key?.description
         else { throw Failure("the transfer has ended") }
-        return way
+        return transfer
       } catch  where error.exitStatus.mayPass {
         try await Task.sleep(for: .seconds(1))
       }
@@ -114,7 +120,7 @@ struct VolumeReceiver: FeatureOperation {
 
   /// Runs `work`, and cancels it once the transfer has gone on in another way.
   private func whileWanted(
-    _ volume: String, _ isWanted: @escaping Wish,
+    _ volume: String, _ isWanted: @escaping TransferFilter,
     _ work: @escaping @Sendable () async throws -> Void
   ) async throws {
     try await withThrowingTaskGroup(of: Void.self) { tasks in
@@ -123,7 +129,7 @@ struct VolumeReceiver: FeatureOperation {
       tasks.addTask {
         while true {
           try await Task.sleep(for: Self.lookInterval)
-          _ = try await way(of: volume, isWanted)
+          _ = try await transfer(of: volume, isWanted)
         }
       }
       do { try await tasks.next() } catch {
@@ -135,7 +141,7 @@ struct VolumeReceiver: FeatureOperation {
   // MARK: Where the data comes from
 
   private func existingRepository(of volume: String) async throws -> ResticRepository {
-    _ = try folders.path(of: volume)
+    _ = try directories.path(of: volume)
     let repository = try await repository(volume)
     guard try await repository.exists() else { throw Failure("the target has no backup of it") }
     return repository

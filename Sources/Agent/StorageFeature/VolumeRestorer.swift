@@ -17,7 +17,7 @@ import VolumeRules
 /// Finishes a `muster restore` from a target: each volume comes back from its backup once a machine
 /// with the name of its node has joined, and lacks it. That happens once, and replaces nothing.
 struct VolumeRestorer: Keeper, FeatureOperation {
-  /// The time for old workers to return by themselves. One of them may have a newer folder.
+  /// The time for old workers to return by themselves. One of them may have a newer directory.
   private static let returnTime = Duration.seconds(45)
   private static let retryPause = Duration.seconds(120)
 
@@ -26,9 +26,9 @@ struct VolumeRestorer: Keeper, FeatureOperation {
   let spacing = Duration.seconds(5)
   let longestPass = ProgramOptions.longest
   let agent: any NodeAccess
-  private var start: Duration?
+  private var start: Instant?
   /// Why the groups of claims did not come back, and when they are tried again.
-  private var failures: [[String]: (reason: String, retry: Duration)] = [:]
+  private var failures: [[String]: (reason: String, retry: Instant)] = [:]
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -37,7 +37,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     guard let noted = try await LocalMachine.text(of: directory.restoredVolumes) else {
       return pass.skip()
     }
-    let start = start ?? pass.clock.time
+    let start = start ?? pass.clock.now
     self.start = start
     let cluster = try await agent.confirmed(to: "restore volumes").cluster
     let done = Set(noted.split(separator: "\n").map(String.init))
@@ -47,7 +47,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     guard !open.isEmpty else { return try directory.remove(directory.restoredVolumes) }
     pass.again(after: spacing)
     guard open.contains(where: { $0.isLookedFor(in: cluster) }),
-      pass.clock.time >= start + Self.returnTime || !Self.awaitsMembers(cluster)
+      pass.clock.now >= start + Self.returnTime || !Self.awaitsMembers(cluster)
     else { return }
     let nodes = Set(try await agent.kubernetes.list(Node.all).map(\.fullName))
     // The volumes of one pod have to come back together, and are found one after another.
@@ -59,13 +59,13 @@ struct VolumeRestorer: Keeper, FeatureOperation {
       let lost = group.filter(\.isLost)
       let claims = lost.map(\.claim)
       do {
-        if pass.clock.time >= failures[claims]?.retry ?? .zero {
+        if pass.clock.now >= failures[claims]?.retry ?? .zero {
           try await bringBack(lost, of: group, in: cluster)
           failures[claims] = nil
         }
       } catch {
         failures[claims] = (
-          "\(error)", pass.clock.time + (error.exitStatus.mayPass ? spacing : Self.retryPause)
+          "\(error)", pass.clock.now + (error.exitStatus.mayPass ? spacing : Self.retryPause)
         )
       }
       if let failure = failures[claims] {
@@ -136,7 +136,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
   }
 
   /// Returns the member to which some volumes have moved after the cluster's backup; nil if none
-  /// has a folder of them.
+  /// has a directory of them.
   private func newerHome(of lost: [PersistentVolume], in cluster: Cluster) async throws -> String? {
     var holders: [String: [PersistentVolume]] = [:]
     for member in VolumeQueries(agent).members(of: cluster) {

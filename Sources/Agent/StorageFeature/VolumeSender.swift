@@ -17,11 +17,11 @@ struct VolumeSender: FeatureOperation {
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
-  private var folders: VolumeDirectories { VolumeDirectories(directory) }
+  private var directories: VolumeDirectories { VolumeDirectories(directory) }
 
   func changes(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
-    let (volume, way) = try await sendable(call)
-    let folder = try TransferDirectory(of: volume, in: way.group ?? 0, folders)
+    let (volume, transfer) = try await sendable(call)
+    let transferDirectory = try TransferDirectory(of: volume, in: transfer.group ?? 0, directories)
     let since = try call.query.number(.since) ?? 0
     let pass = try call.query.number(.pass) ?? 0
     if let failure = Self.failures.value[volume], failure.pass == pass {
@@ -30,7 +30,8 @@ struct VolumeSender: FeatureOperation {
     }
     return answer(about: volume) { body in
       do {
-        try await folder.send(since: since, as: pass, isLast: way.stage != .copying, body)
+        try await transferDirectory.send(
+          since: since, as: pass, isLast: transfer.stage != .copying, body)
       } catch let error as Failure {
         Self.failures.withLock { $0[volume] = (pass, "\(error)") }
         throw error
@@ -40,13 +41,14 @@ struct VolumeSender: FeatureOperation {
 
   func archive(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
     let volume = try await sendable(call).volume
-    return answer(about: volume) { try await folders.pack(volume, $0) }
+    return answer(about: volume) { try await directories.pack(volume, $0) }
   }
 
   func digest(_ call: any RouteCall<Nothing>) async throws -> String {
-    let (volume, way) = try await sendable(call)
-    let digest = try await folders.digest(
-      of: volume, readsContent: way.group == nil, countsAliases: call.query[.countsAliases] ?? true)
+    let (volume, transfer) = try await sendable(call)
+    let digest = try await directories.digest(
+      of: volume, readsContent: transfer.group == nil,
+      countsAliases: call.query[.countsAliases] ?? true)
     // No pod may have mounted it meanwhile.
     _ = try await sendable(call)
     return digest
@@ -71,20 +73,22 @@ struct VolumeSender: FeatureOperation {
   /// Throws unless the caller may read a volume now: it is moving there, and no pod has it if this
   /// is the last pass.
   private func sendable(_ call: any RouteCall<Nothing>) async throws -> (
-    volume: String, way: VolumeLocation.Way
+    volume: String, transfer: VolumeLocation.ActiveTransfer
   ) {
     let volume = call.query[.volume] ?? ""
-    _ = try folders.path(of: volume)
+    _ = try directories.path(of: volume)
     let place: VolumeLocation
     do { place = try await agent.place(of: volume) } catch  where error.exitStatus.mayPass {
       throw APIError("no leader answers", code: .volumeBusy, .timedOut)
     }
-    guard let way = place.way, try way.receiver == call.key.description,
-      let source = way.source?.node, source.key == agent.key
+    guard let transfer = place.way, try transfer.receiver == call.key.description,
+      let source = transfer.source?.node, source.key == agent.key
     else { throw APIError.forbidden }
-    guard try await folders.has(volume) else { throw Failure("\(settings.name) lacks its folder") }
-    if way.stage != .copying { try await requireUnmounted(volume) }
-    return (volume, way)
+    guard try await directories.has(volume) else {
+      throw Failure("\(settings.name) lacks its folder")
+    }
+    if transfer.stage != .copying { try await requireUnmounted(volume) }
+    return (volume, transfer)
   }
 
   func requireUnmounted(_ volume: String) async throws {

@@ -1,12 +1,12 @@
-// Names the backups in a folder, and deletes old ones. A name has the cluster and the node, so
-// nodes can share a folder, and a new, empty cluster never deletes the backups of a lost one.
+// Names the backups in a directory, and deletes old ones. A name has the cluster and the node, so
+// nodes can share a directory, and a new, empty cluster never deletes the backups of a lost one.
 
 package import Basics
 import FoundationEssentials
 import Membership
 import NodeFiles
 
-/// The backups of one node in a folder.
+/// The backups of one node in a directory.
 package struct BackupDirectory {
   /// Ends the name of a backup that is being written, or whose writing was interrupted.
   static let partial = ".partial"
@@ -14,7 +14,7 @@ package struct BackupDirectory {
   private static let complete = ".backup"
   private static let incomplete = ".incomplete.backup"
 
-  private let folder: DataDirectory
+  private let directory: DataDirectory
   private let prefix: String
   /// The name of the new backup.
   private let name: String
@@ -24,7 +24,7 @@ package struct BackupDirectory {
   package init(
     _ path: String, cluster: String, node: String, at time: Timestamp, isComplete: Bool = true
   ) {
-    folder = DataDirectory(path)
+    directory = DataDirectory(path)
     // No node's name has an underscore.
     prefix = "muster_\(cluster)_\(node.prefix(128))_"
     let ending = isComplete ? Self.complete : Self.incomplete
@@ -32,7 +32,7 @@ package struct BackupDirectory {
   }
 
   /// The path of the new backup.
-  package var newPath: String { "\(folder.path)/\(name)" }
+  package var newPath: String { "\(directory.path)/\(name)" }
 
   /// Returns the names to delete. The new backup always stays, even if the clock went back. An
   /// incomplete one replaces only other incomplete ones.
@@ -48,7 +48,9 @@ package struct BackupDirectory {
 
   /// Deletes all but the newest `count` backups.
   package func prune(keeping count: Int) throws {
-    let names = try FileManager.default.contentsOfDirectory(atPath: folder.path + "/")
-    for old in obsolete(among: names, keeping: count) { try folder.remove("\(folder.path)/\(old)") }
+    let names = try FileManager.default.contentsOfDirectory(atPath: directory.path + "/")
+    for old in obsolete(among: names, keeping: count) {
+      try directory.remove("\(directory.path)/\(old)")
+    }
   }
 }

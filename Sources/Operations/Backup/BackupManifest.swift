@@ -42,7 +42,8 @@ struct SavedFile: Codable {
   var isExecutable: Bool
 
   static let options = "agent.yaml"
-  /// The files and folders that are backed up. The node's key lets workers trust a restored node.
+  /// The files and directories that are backed up. The node's key lets workers trust a restored
+  /// node.
   private static let roots = [
     "kubernetes", "identity/node.key", "identity/node.crt", "kubeconfig", options, "args",
     "hooks.d", "fence", "bundle", "metrics-token", "backup.key", "components/state.json",
@@ -67,7 +68,7 @@ struct SavedFile: Codable {
       let target = FileStatus(path, followingLinks: true) ?? own
       if target.kind == .file {
         found.append((SavedFile(name: name, isExecutable: target.mode & 0o111 != 0), path))
-      } else if own.kind == .folder || target.kind == .folder && roots.contains(name) {
+      } else if own.kind == .directory || target.kind == .directory && roots.contains(name) {
         let content = try FileManager.default.contentsOfDirectory(atPath: path + "/")
         names += content.sorted().map { "\(name)/\($0)" }
       } else {

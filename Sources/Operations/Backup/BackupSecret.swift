@@ -11,7 +11,7 @@ package import Platform
 package struct BackupSecret {
   /// The secret as it was given, without the line end after it.
   private let given: [UInt8]
-  /// The same bytes for every copy of the secret, whichever editor or keyboard it went through.
+  /// The normalised secret, which does not depend on the editor or keyboard it went through.
   package let text: [UInt8]
   private static let sizes = 12...4096
   private static let byteOrderMark = Array("\u{feff}".utf8)

@@ -1,6 +1,6 @@
 // Restores a backup into a data directory without a node. The new cluster succeeds the old one, as
-// `ClusterSeeder` describes. The node exists once its last file is written; until then the command can
-// be repeated, and no agent starts.
+// `ClusterSeeder` describes. The node exists once its last file is written; until then the command
+// can be repeated, and no agent starts.
 
 import AgentAPI
 package import Basics
@@ -163,11 +163,11 @@ extension CheckedBackup {
         + "muster there, or add --force", .dangerous)
   }
 
-  private func unpack(_ files: [SavedFile], into folder: DataDirectory) throws {
-    try folder.makeFolder(folder.path)
+  private func unpack(_ files: [SavedFile], into destination: DataDirectory) throws {
+    try destination.makeDirectory(destination.path)
     for saved in files {
-      let path = "\(folder.path)/\(saved.name)"
-      try folder.makeFolder(FileSystem.parent(of: path))
+      let path = "\(destination.path)/\(saved.name)"
+      try destination.makeDirectory(FileSystem.parent(of: path))
       let file = try NewFile(path, isExecutable: saved.isExecutable)
       try reader.read(saved.name) { try file.write($0) }
       try file.finish()
@@ -175,9 +175,9 @@ extension CheckedBackup {
   }
 
   /// Returns nil if there are no objects to begin with, so that clients are refused.
-  private func unpackObjects(into folder: DataDirectory) throws -> ExportedFile? {
+  private func unpackObjects(into destination: DataDirectory) throws -> ExportedFile? {
     guard objects.count > 0 || objects.losses.isEmpty else { return nil }
-    let file = try ReadableFile(unnamedIn: folder)
+    let file = try ReadableFile(unnamedIn: destination)
     try reader.read(BackupPart.objects) { try file.append($0) }
     return ExportedFile(objects, in: file)
   }

@@ -15,16 +15,16 @@ package struct DatastoreMigration: Sendable {
 
   /// Copies `source` into `target`.
   /// - Parameters:
-  ///   - folder: Where to keep the copy until it is loaded.
+  ///   - directory: Where to keep the copy until it is loaded.
   ///   - limit: The bytes that `target` takes.
   ///   - inspect: Called with the copy, before anything is loaded.
   ///   - progress: Called with the number of records that were loaded, and of all.
   package static func run(
-    from source: RemoteDatastore, to target: RemoteDatastore, keepingIn folder: DataDirectory,
+    from source: RemoteDatastore, to target: RemoteDatastore, keepingIn directory: DataDirectory,
     limit: Int, replacesKeys: Bool, inspect: (ExportedFile) async throws -> Void = { _ in },
     progress: @escaping (Int, Int) -> Void
   ) async throws -> DatastoreMigration {
-    let file = try ReadableFile(unnamedIn: folder)
+    let file = try ReadableFile(unnamedIn: directory)
     let export = try await DatastoreExport.write(source) { try file.append($0) }
     if let excess = SizeExcess(size: export.countedSize, limit: limit) { throw excess.failure }
     if let address = export.apiServer {

@@ -14,23 +14,24 @@ package final class ExportedFile {
   /// Opens a file and checks it.
   /// - Parameters:
   ///   - path: `-` for standard input.
-  ///   - folder: Where to keep what comes from standard input or a pipe, which is read only once.
+  ///   - directory: Where to keep what comes from standard input or a pipe, which is read only
+  ///     once.
   /// - Throws: `Failure` with exit code 65 if the file is damaged or something else.
-  package convenience init(_ path: String, keepingIn folder: DataDirectory) throws(Failure) {
+  package convenience init(_ path: String, keepingIn directory: DataDirectory) throws(Failure) {
     let file = try ReadableFile(path)
     guard !file.isSeekable else {
       try self.init(checking: file)
       return
     }
-    let copy = try ReadableFile(unnamedIn: folder)
+    let copy = try ReadableFile(unnamedIn: directory)
     while let bytes = try file.next() { try copy.append(bytes) }
     try copy.rewind()
     try self.init(checking: copy)
   }
 
   /// Creates an export without any record.
-  package convenience init(emptyIn folder: DataDirectory) throws {
-    let file = try ReadableFile(unnamedIn: folder)
+  package convenience init(emptyIn directory: DataDirectory) throws {
+    let file = try ReadableFile(unnamedIn: directory)
     _ = try DatastoreExport.write(try Store()) { try file.append($0) }
     try file.rewind()
     try self.init(checking: file)

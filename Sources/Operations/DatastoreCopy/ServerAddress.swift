@@ -9,13 +9,13 @@ import Platform
 package struct ServerAddress: Sendable {
   package let url: String
   /// Files with PEM texts.
-  private let (authority, certificate, key): (String?, String?, String?)
+  private let (ca, certificate, key): (String?, String?, String?)
 
   package init(
-    _ url: String, authority: String? = nil, certificate: String? = nil, key: String? = nil
+    _ url: String, ca: String? = nil, certificate: String? = nil, key: String? = nil
   ) {
     self.url = url
-    self.authority = authority
+    self.ca = ca
     self.certificate = certificate
     self.key = key
   }
@@ -46,9 +46,9 @@ package struct ServerAddress: Sendable {
   private func tls() throws(Failure) -> NIOSSLContext {
     var configuration = TLSConfiguration.makeClientConfiguration()
     configuration.applicationProtocols = ["h2"]
-    if let authority {
+    if let ca {
       configuration.trustRoots = .certificates(
-        try parse(authority, "certificates") { try NIOSSLCertificate.fromPEMBytes($0) })
+        try parse(ca, "certificates") { try NIOSSLCertificate.fromPEMBytes($0) })
     }
     if let certificate, let key {
       configuration.certificateChain = try parse(certificate, "certificates") {

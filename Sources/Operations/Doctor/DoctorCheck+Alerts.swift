@@ -17,7 +17,7 @@ extension DoctorCheck {
       guard facts.agentStatus != nil || facts.components != nil else {
         return .skip("the agent reports no status")
       }
-      // Those have checks of their own.
+      // The alerts that are left out have checks of their own.
       let found = facts.ownAlerts.filter {
         $0.probe == nil
           && !$0.isOne(of: .components, .podNetwork, .localImages, .policyRules, .policyUpdates)

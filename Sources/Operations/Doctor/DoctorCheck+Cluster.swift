@@ -112,7 +112,7 @@ extension DoctorCheck {
       }
       guard !away.isEmpty else { return .pass("none") }
       // Probably forgotten: open-ended or overdue, or started by a clock that was fast.
-      let soon = facts.now.adding(seconds: 10)
+      let soon = facts.now + .seconds(10)
       let forgotten = away.filter { _, maintenance in
         maintenance.since > soon || maintenance.until.map { $0 < facts.now } ?? true
       }
@@ -131,7 +131,7 @@ extension DoctorCheck {
 
   static let tokens = [
     onState("TOK-01", "long-lived invitations") { facts, _ in
-      let day = facts.now.adding(seconds: 86_400)
+      let day = facts.now + .seconds(86_400)
       let longLived = facts.activeTokens.filter { $0.issued.expires.map { $0 > day } ?? true }
       guard let first = longLived.first else { return .pass("none is valid for more than a day") }
       let until = first.issued.expires.map { "until \($0.rfc3339)" } ?? "forever"
@@ -157,13 +157,13 @@ extension DoctorCheck {
     onFiles("K8S-01", "Kubernetes CA") { facts in
       guard let kubernetes = facts.kubernetes else { return .skip("there is no node yet") }
       let next = "ls -l \(facts.path("kubernetes"))"
-      if let problem = kubernetes.authorityProblem { return .fail(problem, next: next) }
+      if let problem = kubernetes.caProblem { return .fail(problem, next: next) }
       if let stage = facts.state?.rotation?.stage, stage != .finished {
         return .warn(
           "a rotation is not finished, so the previous CA is still trusted",
           next: facts.muster("kubernetes rotate-ca" + (stage == .signing ? " --finish" : "")))
       }
-      switch kubernetes.authority {
+      switch kubernetes.ca {
       case .value(let certificate):
         let file = facts.path("kubernetes/ca.crt")
         return validityVerdict(
@@ -178,12 +178,12 @@ extension DoctorCheck {
       guard let kubernetes = facts.kubernetes else { return .skip("there is no node yet") }
       switch kubernetes.client {
       case .value(let certificate):
-        if !kubernetes.trustsAuthority, facts.isWorker {
+        if !kubernetes.trustsCA, facts.isWorker {
           return .warn(
             "it trusts another CA, so it belongs to a cluster that this node left",
             fix: "rm \(facts.path("kubeconfig"))")
         }
-        guard kubernetes.trustsAuthority else {
+        guard kubernetes.trustsCA else {
           return .fail(
             "it does not trust the CA of this node; the agent rewrites it when it starts",
             fix: facts.restartCommand)
@@ -206,13 +206,13 @@ extension DoctorCheck {
   private static func validityVerdict(
     _ certificate: DoctorFacts.KubernetesFacts.CertificateValidity, _ now: Timestamp, next: String
   ) -> Verdict {
-    let today = now.milliseconds / 1000
-    let until = Timestamp(milliseconds: certificate.until * 1000).rfc3339
+    let today = Timestamp(seconds: now.seconds)
+    let until = certificate.until.rfc3339
     if today < certificate.from {
-      let from = Timestamp(milliseconds: certificate.from * 1000).rfc3339
+      let from = certificate.from.rfc3339
       return .fail("not valid before \(from): is the clock right?", next: next)
     }
-    let days = (certificate.until - today) / 86_400
+    let days = (certificate.until - today).wholeSeconds / 86_400
     if certificate.until <= today { return .fail("expired at \(until)", next: next) }
     return days < 30
       ? .warn("expires at \(until), in \(days) days", next: next) : .pass("until \(until)")

@@ -7,7 +7,7 @@ import Platform
 extension DoctorCheck {
   static let directory = [
     DoctorCheck("DIR-01", "data dir") { facts in
-      guard let folder = facts.file("") else {
+      guard let root = facts.file("") else {
         if facts.accessProblem != nil {
           return .fail(
             "uid \(facts.user) has no permission to access \(facts.directory)",
@@ -18,7 +18,7 @@ extension DoctorCheck {
             + " \(DoctorFacts.firstSteps)",
           next: facts.initCommand)
       }
-      guard folder.kind == .folder else {
+      guard root.kind == .directory else {
         return .fail("\(facts.directory) is not a folder", next: "ls -ld \(facts.path())")
       }
       if facts.isHung {
@@ -28,19 +28,19 @@ extension DoctorCheck {
       }
       if facts.accessProblem != nil {
         return .warn(
-          "\(facts.directory) belongs to uid \(folder.owner), and uid \(facts.user) cannot read it",
+          "\(facts.directory) belongs to uid \(root.owner), and uid \(facts.user) cannot read it",
           fix: "sudo \(facts.muster("doctor"))")
       }
-      return .pass("\(facts.directory), owned by uid \(folder.owner)")
+      return .pass("\(facts.directory), owned by uid \(root.owner)")
     },
     DoctorCheck("DIR-02", "mode of the data dir") { facts in
-      guard let folder = facts.file(""), folder.kind == .folder else {
+      guard let root = facts.file(""), root.kind == .directory else {
         return .skip("there is no data dir")
       }
-      return folder.mode & 0o077 == 0
-        ? .pass(octal(folder.mode))
+      return root.mode & 0o077 == 0
+        ? .pass(octal(root.mode))
         : .fail(
-          "other users can access it (\(octal(folder.mode))), so the agent refuses to start",
+          "other users can access it (\(octal(root.mode))), so the agent refuses to start",
           fix: "chmod 700 \(facts.path())")
     },
     onFiles("DIR-03", "modes of secret files") { facts in

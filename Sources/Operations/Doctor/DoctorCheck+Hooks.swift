@@ -8,12 +8,12 @@ extension DoctorCheck {
   static let hooks = [
     onFiles("HOOK-01", "hooks.d") { facts in
       guard let hooks = facts.hooks else { return .pass("not used") }
-      let folder = facts.path("hooks.d")
+      let directory = facts.path("hooks.d")
       if let refusal = hooks.refusal ?? hooks.programs.compactMap(\.refusal).first {
         let parts = refusal.split(separator: "; run: ")
         let finding = "\(parts[0]); until this is fixed, no later hook runs"
         return parts.count == 2
-          ? .fail(finding, fix: String(parts[1])) : .fail(finding, next: "ls -l \(folder)")
+          ? .fail(finding, fix: String(parts[1])) : .fail(finding, next: "ls -l \(directory)")
       }
       if !hooks.disabled.isEmpty {
         return .warn(

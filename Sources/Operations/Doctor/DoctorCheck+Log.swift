@@ -144,7 +144,7 @@ extension DoctorCheck {
   ]
 
   /// Creates a check of every disk that the node writes to. The worst verdict counts.
-  /// - Parameter judge: gets a file system, and its folder quoted for a shell.
+  /// - Parameter judge: gets a file system, and its directory quoted for a shell.
   private static func onEachDisk(
     _ id: String, _ title: String,
     _ judge: @escaping @Sendable (DoctorFacts.Filesystem, String) -> Verdict
@@ -153,9 +153,9 @@ extension DoctorCheck {
       guard let system = facts.filesystem else { return .skip("there is no data dir") }
       let verdicts =
         [judge(system, facts.path())]
-        + facts.ownDisks.map { folder, system in
-          var verdict = judge(system, shellQuoted(folder + "/"))
-          verdict.finding = "the disk of \(folder): \(verdict.finding)"
+        + facts.ownDisks.map { mountPath, system in
+          var verdict = judge(system, shellQuoted(mountPath + "/"))
+          verdict.finding = "the disk of \(mountPath): \(verdict.finding)"
           return verdict
         }
       return verdicts.first { $0.level == .fail } ?? verdicts.first { $0.level == .warn }

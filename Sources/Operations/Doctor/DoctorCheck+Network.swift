@@ -97,7 +97,7 @@ extension DoctorCheck {
 
   private static func connectionVerdict(
     _ facts: DoctorFacts, _ service: String,
-    _ path: (DoctorFacts.Peer) -> (address: String, problem: String?)
+    _ path: (DoctorFacts.Peer) -> (address: String, problem: DoctorFacts.ConnectionProblem?)
   ) -> Verdict {
     if let skip = facts.noAccessVerdict { return skip }
     guard !facts.peers.isEmpty else { return .skip("no other node is known") }
@@ -107,12 +107,10 @@ extension DoctorCheck {
     }
     let own = facts.node.value?.name ?? "this node"
     let finding = unreachable.map {
-      "\($0.name) is not reachable from \(own): \(path($0).problem ?? "")"
+      "\($0.name) is not reachable from \(own): \(path($0).problem?.text ?? "")"
     }.joined(separator: "; ")
     // The nodes answer with new keys, so the network is not the problem.
-    let isRebuilt = unreachable.allSatisfy {
-      path($0).problem?.contains("has another key") == true
-    }
+    let isRebuilt = unreachable.allSatisfy { path($0).problem?.isWrongKey == true }
     if facts.isWorker, isRebuilt, unreachable.count == facts.peers.count {
       return .fail(
         "no \(service) answers: \(finding)",
@@ -138,12 +136,12 @@ extension DoctorCheck {
   static let clock = [
     DoctorCheck("CLK-01", "clock against recorded time") { facts in
       // muster did not exist before 2025, but a machine without a hardware clock starts in 1970.
-      if facts.now.milliseconds < 1_735_689_600_000 {
+      if facts.now < Timestamp(seconds: 1_735_689_600) {
         return .fail("it says \(facts.now.rfc3339)", fix: "timedatectl set-ntp true")
       }
       return facts.withState { state in
         let last = state.lastTime
-        let ahead = (last.milliseconds - facts.now.milliseconds) / 1000
+        let ahead = (last - facts.now).wholeSeconds
         return ahead <= 10
           ? .pass("the last event is from \(last.rfc3339)")
           : .warn(
@@ -155,14 +153,17 @@ extension DoctorCheck {
     },
     onFiles("CLK-02", "clock against the other nodes'") { facts in
       let known = facts.peers.compactMap { peer in
-        peer.clockOffset.map { (peer.name, $0, max(0, abs($0) - peer.clockError)) }
+        peer.clockOffset.map { offset in
+          (name: peer.name, offset: offset, certain: max(.zero, offset.magnitude - peer.clockError))
+        }
       }
-      guard let worst = known.max(by: { $0.2 < $1.2 }) else {
+      guard let worst = known.max(by: { $0.certain < $1.certain }) else {
         return .skip("no other node reported its time")
       }
-      let finding = "the clock of \(worst.0) is \(worst.1) ms ahead of this one"
-      if worst.2 > 1000 {
-        return .problem(finding, fails: worst.2 > 5000, next: "timedatectl status")
+      let finding =
+        "the clock of \(worst.name) is \(worst.offset.wholeMilliseconds) ms ahead of this one"
+      if worst.certain > .seconds(1) {
+        return .problem(finding, fails: worst.certain > .seconds(5), next: "timedatectl status")
       }
       return .pass("within 1 s of \(known.count) others")
     },

@@ -1,6 +1,7 @@
 // Looks on this machine for the cause of a probe that fails.
 
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
 import PlainText
@@ -66,7 +67,7 @@ extension DoctorFacts {
     let busiest = rules.max { $0.packets ?? 0 < $1.packets ?? 0 }
     if let busiest, let packets = busiest.packets, packets > 0 {
       let isWatched = firewalls.contains { $0.earlier != nil }
-      let time = isWatched ? " in \(FirewallFacts.watchTime.components.seconds) s" : ""
+      let time = isWatched ? " in \(FirewallFacts.watchTime.wholeSeconds) s" : ""
       return "\n  This rule has refused \(counted(packets, "packet"))\(time): "
         + escapedForDisplay(busiest.text)
     }
@@ -80,21 +81,21 @@ extension DoctorFacts {
     firewalls.first { $0.isIPv6 == probe.isIPv6 }
   }
 
-  private struct Cure {
+  private struct Remedy {
     let firewall: Firewall
     let commands: [String]
     /// Its rules that may be in the way.
     let rules: [RefusingRule]
   }
 
-  private func cures(of probe: FailedProbe) -> [Cure] {
+  private func cures(of probe: FailedProbe) -> [Remedy] {
     guard let source = probe.source, let firewall = firewall(of: probe) else { return [] }
     func cures(
       at hook: Firewall.Hook, isOfPods: Bool = true, port: Int? = nil,
       _ commands: (Firewall) -> [String]
-    ) -> [Cure] {
+    ) -> [Remedy] {
       firewall.suspects(at: hook, isOfPods: isOfPods, port: port)
-        .map { Cure(firewall: $0.firewall, commands: commands($0.firewall), rules: $0.rules) }
+        .map { Remedy(firewall: $0.firewall, commands: commands($0.firewall), rules: $0.rules) }
         .filter { !$0.commands.isEmpty }
     }
     let forwarding = cures(at: .forward) { $0.commands(forwarding: source) }

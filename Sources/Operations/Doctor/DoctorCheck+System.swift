@@ -56,15 +56,15 @@ extension DoctorCheck {
         next: facts.muster("nodes"))
     },
     DoctorCheck("SYS-06", "permissions") { facts in
-      guard let folder = facts.file("") else { return .skip("there is no data dir") }
+      guard let root = facts.file("") else { return .skip("there is no data dir") }
       if facts.accessProblem != nil, !facts.isHung {
         return .warn(
           "uid \(facts.user) cannot read the data dir, so most checks were skipped",
           fix: "sudo \(facts.muster("doctor"))")
       }
-      if let agent = facts.agent, agent.owner != folder.owner {
+      if let agent = facts.agent, agent.owner != root.owner {
         return .fail(
-          "the agent runs as uid \(agent.owner), but the data dir belongs to uid \(folder.owner)",
+          "the agent runs as uid \(agent.owner), but the data dir belongs to uid \(root.owner)",
           fix: "chown -R \(agent.owner) \(facts.path())")
       }
       return .pass("uid \(facts.user)")
@@ -112,9 +112,10 @@ extension DoctorCheck {
         return .warn(
           arguments.unknownFlags.joined(separator: "; "),
           next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
-      case .value(let arguments) where arguments.refreshInterval == 0:
+      case .value(let arguments) where arguments.refreshInterval == .zero:
         return .pass("--refresh-interval 0: you maintain provider.yaml, the agent does not")
-      case .value(let arguments): return .pass("refreshed every \(arguments.refreshInterval) s")
+      case .value(let arguments):
+        return .pass("refreshed every \(arguments.refreshInterval.wholeSeconds) s")
       case .absent: return .pass("not there, so defaults apply")
       case .unusable(let reason), .unreadable(let reason):
         return .fail(reason, next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")

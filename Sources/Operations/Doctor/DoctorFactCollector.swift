@@ -38,12 +38,12 @@ struct DoctorFactCollector: Sendable {
         .seconds(3), for: "the node's files", { gatherLocalFacts() })
     else {
       var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
-      facts.files = [.init(path: "", kind: .folder, mode: 0o700, owner: geteuid(), size: 0)]
+      facts.files = [.init(path: "", kind: .directory, mode: 0o700, owner: geteuid(), size: 0)]
       facts.accessProblem = "the data dir does not respond: its disk may hang"
       facts.isHung = true
       return facts
     }
-    guard facts.accessProblem == nil, facts.file("")?.kind == .folder else { return facts }
+    guard facts.accessProblem == nil, facts.file("")?.kind == .directory else { return facts }
     facts.listeners = DoctorProcesses.listeners(withProcessesOf: [])
     let hasSocket = facts.file("agent.sock") != nil
     async let status = hasSocket ? self.agentStatus() : (nil, nil)
@@ -93,8 +93,8 @@ struct DoctorFactCollector: Sendable {
   private func gatherLocalFacts() -> DoctorFacts {
     var facts = DoctorFacts(directory: directory.path, user: geteuid(), now: .now)
     facts.filesystem = DoctorFiles.filesystem(directory.path)
-    facts.ownDisks = directory.disks.dropFirst().compactMap { folder in
-      DoctorFiles.filesystem(folder).map { (folder, $0) }
+    facts.ownDisks = directory.disks.dropFirst().compactMap { path in
+      DoctorFiles.filesystem(path).map { (path, $0) }
     }
     facts.isFresh = directory.isFresh
     facts.hasServiceManager = directory.exists("/run/systemd/system")
@@ -112,7 +112,7 @@ struct DoctorFactCollector: Sendable {
       return facts
     }
     facts.files = [own]
-    guard own.kind == .folder else { return facts }
+    guard own.kind == .directory else { return facts }
     guard access(directory.path, R_OK | X_OK) == 0 else {
       facts.accessProblem = "only uid \(own.owner) can read the data dir"
       return facts
@@ -219,148 +219,6 @@ struct DoctorFactCollector: Sendable {
     try? await LocalClient(directory).call(route, timeout: .milliseconds(2500))
   }
 
-  private struct ContactTarget: Sendable {
-    var name: String
-    var cluster: Address
-    var datastore: Address?
-    var key: Digest
-
-    var address: NodeAddress { NodeAddress(name, at: cluster, key: key) }
-  }
-
-  private func targets(_ facts: DoctorFacts) -> [ContactTarget] {
-    let own = facts.node.value?.nodeID
-    if let state = facts.state, state.isFormed {
-      return state.controlPlane.filter { $0.id != own }.map {
-        ContactTarget(
-          name: $0.name, cluster: $0.record.endpoints.cluster,
-          datastore: $0.record.endpoints.datastore, key: $0.record.key)
-      }
-    }
-    if facts.isControlPlane {
-      // The log has not arrived yet, but the answer to the join has the other nodes' addresses.
-      let letter = try? StoredIntroductions.load(directory)
-      return (letter?.members ?? []).compactMap { MemberDirectory.Entry($0) }.map {
-        ContactTarget(name: $0.name, cluster: $0.cluster, datastore: $0.datastore, key: $0.key)
-      }
-    }
-    return (facts.worker.value?.list.servers ?? []).compactMap { server in
-      guard let address = Address(server.cluster), let key = Digest(server.key) else { return nil }
-      return ContactTarget(name: server.name, cluster: address, datastore: nil, key: key)
-    }
-  }
-
-  private func peers(_ facts: DoctorFacts) async -> [DoctorFacts.Peer] {
-    let targets = targets(facts)
-    // No peer can be asked without the key. `facts.identity` has the reason.
-    guard !targets.isEmpty, let identity = try? NodeIdentity.load(from: directory.identity) else {
-      return []
-    }
-    let client = ClusterClient(identity: identity, group: MultiThreadedEventLoopGroup.singleton)
-    let isWorker = facts.isWorker
-    let own = ownTarget(facts)
-    let peers = await targets.mapAtOnce { await contact($0, client, asWorker: isWorker, own: own) }
-    await client.shutdown()
-    return peers
-  }
-
-  /// Returns where other nodes should reach this node; nil for a worker, or if no agent runs.
-  private func ownTarget(_ facts: DoctorFacts) -> ReachRequest.Target? {
-    guard let node = facts.node.value, node.role == .controlPlane, facts.agent != nil,
-      let key = facts.identity.value
-    else { return nil }
-    if let record = facts.member?.record { return ReachRequest.Target(record) }
-    let host = (try? Host(parsing: node.address))?.bracketed ?? node.address
-    return ReachRequest.Target(
-      name: node.name, key: key.description,
-      addresses: [node.clusterPort, node.datastorePort].map { "\(host):\($0)" })
-  }
-
-  private func contact(
-    _ target: ContactTarget, _ client: ClusterClient, asWorker: Bool, own: ReachRequest.Target?
-  ) async -> DoctorFacts.Peer {
-    async let datastoreProblem = datastoreProblem(target)
-    async let returnPathProblem = returnPathProblem(own, target, client)
-    var peer = DoctorFacts.Peer(
-      name: target.name, cluster: target.cluster.description,
-      datastore: target.datastore?.description)
-    let answer = await TimeLimit.run(.milliseconds(2000)) {
-      await asWorker
-        ? self.ask(API.standing, of: target, client) : self.ask(API.replica, of: target, client)
-    }
-    switch answer {
-    case nil: peer.problem = "\(target.cluster) did not answer in time"
-    case .problem(let problem): peer.problem = problem
-    case .departed(let text): peer.departure = text
-    case .answer(let bytes, let pending, let asked, let answered):
-      peer.pending = pending
-      if asWorker, let answer = try? JSON.decode(SelfAnswer.self, bytes) {
-        peer.departure = answer.departure.map { "\($0.how) at index \($0.index) by \($0.actor)" }
-        peer.alerts = answer.alerts ?? []
-      } else if let answer = try? JSON.decode(ReplicaAnswer.self, bytes) {
-        peer.version = answer.version
-        peer.applied = answer.applied
-        peer.alerts = answer.alerts ?? []
-        peer.clockError = (answered - asked + 1) / 2
-        peer.clockOffset = answer.clock.map { $0 - asked - peer.clockError }
-      }
-    }
-    peer.datastoreProblem = await datastoreProblem
-    peer.returnPathProblem = await returnPathProblem
-    return peer
-  }
-
-  /// Returns why a control-plane node cannot connect to this one; nil if it can or does not answer.
-  private func returnPathProblem(
-    _ own: ReachRequest.Target?, _ target: ContactTarget, _ client: ClusterClient
-  ) async -> String? {
-    guard let own else { return nil }
-    let answer = await TimeLimit.run(.milliseconds(3000)) {
-      // `contact` reports a peer that does not answer.
-      try? await client.call(
-        API.reach(ReachRequest(targets: [own])), at: target.address, timeout: .milliseconds(2800))
-    }
-    return (answer ?? nil)?.problems.values.first
-  }
-
-  private enum PeerAnswer: Sendable {
-    case answer([UInt8], pending: String?, asked: Int64, answered: Int64)
-    case departed(String)
-    case problem(String)
-  }
-
-  private func ask(_ route: API.Get<some Any>, of target: ContactTarget, _ client: ClusterClient)
-    async
-    -> PeerAnswer
-  {
-    // The client then knows the node's certificate, so the next request can measure its clock.
-    // If the node does not answer, that next request reports it.
-    let own = try? await client.call(API.standing, at: target.address, timeout: .milliseconds(1500))
-    let asked = Timestamp.now.milliseconds
-    do {
-      let bytes = try await client.send(route, to: target.address, timeout: .milliseconds(1500))
-      return .answer(
-        bytes, pending: own?.pending, asked: asked, answered: Timestamp.now.milliseconds)
-    } catch let error as APIError where error.code == .departed {
-      return .departed(error.error)
-    } catch {
-      return .problem("\(error)")
-    }
-  }
-
-  private func datastoreProblem(_ target: ContactTarget) async -> String? {
-    guard let address = target.datastore else { return nil }
-    do {
-      let certificate = try await PinnedProbe.fetchCertificate(
-        HostPort(address.host.description, Int(address.port)), expectedFingerprint: nil,
-        timeout: .milliseconds(1000))
-      let key = try NodeIdentity.keyDigest(ofCertificate: certificate)
-      return key == target.key.bytes ? nil : "\(address) has another key than in the log"
-    } catch {
-      return "\(ClusterClient.failure(of: error, address))"
-    }
-  }
-
   private func apiservers(_ facts: DoctorFacts) async -> [(address: String, problem: String?)] {
     let listed =
       facts.provider.value ?? facts.worker.value?.list.addresses.compactMap { Address($0) } ?? []
@@ -380,7 +238,7 @@ struct DoctorFactCollector: Sendable {
 
 extension Array where Element: Sendable {
   /// Transforms all elements concurrently, and keeps their order.
-  fileprivate func mapAtOnce<Value: Sendable>(
+  func mapAtOnce<Value: Sendable>(
     _ transform: @escaping @Sendable (Element) async -> Value
   ) async -> [Value] {
     await withTaskGroup(of: (Int, Value).self) { group in

@@ -30,10 +30,10 @@ enum ReadResult<Value: Sendable>: Sendable {
 
 /// Everything that the checks of the doctor depend on.
 struct DoctorFacts: Sendable {
-  /// A file or folder in the data dir.
+  /// A file or directory in the data dir.
   struct File: Sendable {
     enum Kind: Sendable {
-      case file, folder, socket, other
+      case file, directory, socket, other
     }
     /// The path relative to the data dir; empty for the data dir itself.
     var path: String
@@ -65,16 +65,23 @@ struct DoctorFacts: Sendable {
     /// The used part of the available space, from 0 to 1.
     var fill: Double
   }
+  /// Why a port of another node does not answer as it should.
+  struct ConnectionProblem: Sendable {
+    var text: String
+    /// Whether a node answers there, but with another key than expected.
+    var isWrongKey = false
+  }
+
   /// The result of contacting another control-plane node.
   struct Peer: Sendable {
     var name: String
     /// The address of its cluster API.
     var cluster: String
     /// Why its cluster API did not answer; nil if it did.
-    var problem: String?
+    var problem: ConnectionProblem?
     /// The address of its Raft port; nil on workers, which do not use it.
     var datastore: String?
-    var datastoreProblem: String?
+    var datastoreProblem: ConnectionProblem?
     /// Why it cannot connect to this node, as it reports.
     var returnPathProblem: String?
     /// Its own unfinished join or leave, as it reports.
@@ -84,10 +91,10 @@ struct DoctorFacts: Sendable {
     var version: String?
     /// The index of the last event that it has applied.
     var applied: UInt64?
-    /// How far its clock is ahead of this node's, in milliseconds.
-    var clockOffset: Int64?
-    /// The maximum error of that measurement, in milliseconds.
-    var clockError: Int64 = 0
+    /// How far its clock is ahead of this node's.
+    var clockOffset: Duration?
+    /// The maximum error of that measurement.
+    var clockError = Duration.zero
     var alerts: [Alert] = []
   }
   /// A TCP port that a process listens on.
@@ -100,18 +107,18 @@ struct DoctorFacts: Sendable {
   }
   /// The Kubernetes CA and the kubeconfig in the data dir.
   struct KubernetesFacts: Sendable {
-    /// The validity of a certificate, in seconds since 1970.
+    /// The validity of a certificate.
     struct CertificateValidity: Sendable {
-      var from: Int64
-      var until: Int64
+      var from: Timestamp
+      var until: Timestamp
     }
-    var authority: ReadResult<CertificateValidity>
+    var ca: ReadResult<CertificateValidity>
     /// Why the CA cannot be used with its key; nil if it can, or if there is no key.
-    var authorityProblem: String?
+    var caProblem: String?
     /// The client certificate of the kubeconfig.
     var client: ReadResult<CertificateValidity>
     /// Whether the kubeconfig trusts the CA in the data dir.
-    var trustsAuthority = true
+    var trustsCA = true
   }
   /// The answer of the running agent to `GET /v1/status`.
   struct ReportedStatus: Sendable, Decodable {
@@ -133,7 +140,7 @@ struct DoctorFacts: Sendable {
     var nodes: [Node]
     /// Nil in answers of earlier versions.
     var alerts: [Alert]?
-    /// Likewise.
+    /// The datastore's condition; nil in answers of earlier versions.
     var datastore: DatastoreCondition?
     /// The flags in `args/` by which nodes differ; nil if there are none.
     var differences: [String]?
@@ -174,8 +181,8 @@ struct DoctorFacts: Sendable {
   /// The size of archive/ in bytes.
   var archiveBytes = 0
   var filesystem: Filesystem?
-  /// The disks that the log and the datastore have of their own, by their folders.
-  var ownDisks: [(folder: String, system: Filesystem)] = []
+  /// The disks that the log and the datastore have of their own, by their directories.
+  var ownDisks: [(path: String, system: Filesystem)] = []
   /// The running agent; nil if none runs.
   var agent: AgentProcess?
   /// Whether the admin socket answers; nil if there is none.
@@ -217,7 +224,7 @@ struct DoctorFacts: Sendable {
   /// Whether a worker's agent has a proxy, as it reports or, if none runs, as agent.yaml says.
   var hasProxy = true
   var kubernetes: KubernetesFacts?
-  /// The content of hooks.d; nil if there is no such folder.
+  /// The content of hooks.d; nil if there is no such directory.
   var hooks: HookDirectory?
   var hookLedger: ReadResult<HookLedger> = .absent
   /// Why joining nodes cannot receive their files, for each role with a problem.
@@ -299,7 +306,7 @@ struct DoctorFacts: Sendable {
   static let firstSteps = "muster init begins a cluster, and muster join joins one"
 
   /// Whether the operator, not the agent, maintains a worker's provider.yaml.
-  var isPinned: Bool { proxyArguments.value?.refreshInterval == 0 }
+  var isPinned: Bool { proxyArguments.value?.refreshInterval == .zero }
 
   /// Returns the command, after the one that stops the agent if it runs.
   func afterStop(_ command: String) -> String { (stopCommand.map { "\($0); " } ?? "") + command }

@@ -8,14 +8,14 @@ import Platform
 import YAML
 
 enum DoctorFiles {
-  /// Returns the properties of a file or folder; nil if there is none. Symbolic links are not
+  /// Returns the properties of a file or directory; nil if there is none. Symbolic links are not
   /// followed.
   static func file(_ path: String, named name: String) -> DoctorFacts.File? {
     guard let info = FileStatus(path) else { return nil }
     let kind: DoctorFacts.File.Kind =
       switch info.kind {
       case .file: .file
-      case .folder: .folder
+      case .directory: .directory
       case .socket: .socket
       case .link, .other: .other
       }
@@ -23,19 +23,19 @@ enum DoctorFiles {
       path: name, kind: kind, mode: info.mode, owner: info.owner, size: Int(info.size))
   }
 
-  /// Returns everything below a folder. It reads no further folder after 10,000 names.
-  static func tree(_ folder: String) -> [DoctorFacts.File] {
+  /// Returns everything below a directory. It reads no further directory after 10,000 names.
+  static func tree(_ root: String) -> [DoctorFacts.File] {
     var found: [DoctorFacts.File] = []
     var pending = [""]
     while let parent = pending.popLast(), found.count < 10_000 {
-      let parentPath = parent.isEmpty ? folder : "\(folder)/\(parent)"
-      // A folder that this user may not list appears without its content.
+      let parentPath = parent.isEmpty ? root : "\(root)/\(parent)"
+      // A directory that this user may not list appears without its content.
       let names = (try? FileManager.default.contentsOfDirectory(atPath: parentPath)) ?? []
       for name in names.sorted() {
         let path = parent.isEmpty ? name : "\(parent)/\(name)"
-        guard let file = file("\(folder)/\(path)", named: path) else { continue }
+        guard let file = file("\(root)/\(path)", named: path) else { continue }
         found.append(file)
-        if file.kind == .folder { pending.append(path) }
+        if file.kind == .directory { pending.append(path) }
       }
     }
     return found
@@ -75,20 +75,20 @@ enum DoctorFiles {
 
   /// Reads the Kubernetes CA and the kubeconfig.
   static func kubernetes(_ directory: DataDirectory) -> DoctorFacts.KubernetesFacts {
-    var found = DoctorFacts.KubernetesFacts(authority: .absent, client: .absent)
+    var found = DoctorFacts.KubernetesFacts(ca: .absent, client: .absent)
     let texts: (certificate: String, key: String?)?
     do {
-      texts = try KubernetesFiles(directory).authorityPEM()
+      texts = try KubernetesFiles(directory).caPEM()
     } catch {
-      found.authorityProblem = "\(error)"
+      found.caProblem = "\(error)"
       return found
     }
     if let texts {
-      found.authority = dates(texts.certificate, directory.kubernetes + "/ca.crt")
+      found.ca = dates(texts.certificate, directory.kubernetes + "/ca.crt")
       do {
         if texts.key != nil { _ = try KubernetesCA.load(from: directory.kubernetes) }
       } catch {
-        found.authorityProblem = "\(error)"
+        found.caProblem = "\(error)"
       }
     }
     readKubeconfig(directory, texts?.certificate, &found)
@@ -96,7 +96,7 @@ enum DoctorFiles {
   }
 
   private static func readKubeconfig(
-    _ directory: DataDirectory, _ authority: String?, _ found: inout DoctorFacts.KubernetesFacts
+    _ directory: DataDirectory, _ ca: String?, _ found: inout DoctorFacts.KubernetesFacts
   ) {
     do {
       guard let bytes = try directory.read(directory.kubeconfig) else { return }
@@ -112,8 +112,8 @@ enum DoctorFiles {
         return
       }
       found.client = dates(client, directory.kubeconfig)
-      if let authority {
-        found.trustsAuthority = pem(cluster?["certificate-authority-data"]) == authority
+      if let ca {
+        found.trustsCA = pem(cluster?["certificate-authority-data"]) == ca
       }
     } catch {
       found.client = .unusable("\(directory.kubeconfig) cannot be read: \(error)")

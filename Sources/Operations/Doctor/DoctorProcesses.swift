@@ -111,9 +111,9 @@ enum DoctorProcesses {
     var found: [String: Int32] = [:]
     let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
     for pid in names.compactMap({ Int32($0) }) {
-      let folder = "/proc/\(pid)/fd"
-      for name in (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? [] {
-        let path = "\(folder)/\(name)"
+      let directory = "/proc/\(pid)/fd"
+      for name in (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? [] {
+        let path = "\(directory)/\(name)"
         guard let link = try? FileManager.default.destinationOfSymbolicLink(atPath: path),
           link.hasPrefix("socket:[")
         else { continue }

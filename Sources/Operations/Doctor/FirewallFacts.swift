@@ -62,7 +62,7 @@ struct FirewallFacts: Sendable {
       + [policy].compactMap(\.self)
   }
 
-  /// Those that an operator would expect to guard the machine's ports.
+  /// The firewalls that an operator would expect to guard the machine's ports.
   var guardsOfInput: [Firewall] {
     let table = IptablesListing(iptables)
     let filters =

@@ -37,7 +37,7 @@ package struct ChangeList: Encodable, Sendable {
   /// Nil for an empty archive.
   private var archiveBegins: String?
 
-  package init(_ found: ChangeQuery.Found) {
+  package init(_ found: ChangeQuery.Matches) {
     changes = found.changes.map(\.change).map { change in
       let parts = change.key.parts
       return Row(
@@ -87,7 +87,8 @@ package struct ChangeList: Encodable, Sendable {
 extension ChangeList {
   /// Adds what each edit has changed.
   package mutating func addDifferences(
-    of found: ChangeQuery.Found, in archive: ArchiveReader, with decoder: () throws -> ObjectDecoder
+    of found: ChangeQuery.Matches, in archive: ArchiveReader,
+    with decoder: () throws -> ObjectDecoder
   ) async throws {
     let places = found.changes.indices.filter {
       [.changed, .status].contains(found.changes[$0].change.action)

@@ -5,8 +5,8 @@ package import ObjectArchive
 /// What the same author deleted in a namespace just before an object, as `kubectl delete -f` and
 /// `helm uninstall` do.
 package struct EarlierDeletions: Sendable {
-  /// The most seconds between two deletions of one command.
-  private static let gap: Int64 = 3
+  /// The longest time between two deletions of one command.
+  private static let gap = Duration.seconds(3)
 
   package private(set) var keys: [ObjectKey] = []
   /// The moment before all of them.
@@ -18,7 +18,7 @@ package struct EarlierDeletions: Sendable {
     var query = ChangeQuery()
     query.namespace = parts.resource == "namespaces" ? parts.name : parts.namespace
     query.until = deletion.change.time
-    query.since = deletion.change.time.adding(seconds: -120)
+    query.since = deletion.change.time - .seconds(120)
     query.limit = 5000
     guard query.namespace != "" else { return }
     var time = deletion.change.time
@@ -27,7 +27,7 @@ package struct EarlierDeletions: Sendable {
       let change = row.change
       // An earlier moment would lack what was made or edited since.
       guard [.deleting, .deleted].contains(change.action),
-        time <= change.time.adding(seconds: Self.gap)
+        time <= change.time + Self.gap
       else { break }
       guard [nil, deletion.change.author].contains(change.author) || deletion.change.author == nil
       else { continue }

@@ -55,7 +55,7 @@ final class MemoryDatastore: EtcdBackend {
   }
   var members: [EtcdMember] { [] }
   var measurements: EtcdMeasurements { EtcdMeasurements() }
-  var secondsWithoutLeader: Double { 0 }
+  var timeWithoutLeader: Duration { .zero }
   var isFull: Bool { !takesWrites }
   var isDiskFull: Bool { false }
   var diskTrouble: String? { nil }

@@ -10,18 +10,18 @@ import Platform
 /// Turns archived values into what kubectl prints.
 package struct ObjectDecoder: Sendable {
   package let settings: StorageSettings
-  /// The folder with kube-apiserver and kubectl.
+  /// The directory with kube-apiserver and kubectl.
   package let programs: String
 
   package init(_ directory: DataDirectory) throws {
-    guard let folder = try directory.programFolder,
-      ["kube-apiserver", "kubectl"].allSatisfy({ access("\(folder)/\($0)", X_OK) == 0 })
+    guard let programDirectory = try directory.programDirectory,
+      ["kube-apiserver", "kubectl"].allSatisfy({ access("\(programDirectory)/\($0)", X_OK) == 0 })
     else {
       throw Failure(
         "that needs kube-apiserver and kubectl in the folder from which muster runs Kubernetes, "
           + "and this node lacks them. Type it on another control-plane node")
     }
-    programs = folder
+    programs = programDirectory
     settings = try StorageSettings(directory)
   }
 

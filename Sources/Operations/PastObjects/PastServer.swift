@@ -31,7 +31,7 @@ package final class PastServer {
   deinit { for file in files { close(file) } }
 
   /// Runs `body` with a server that has these objects, and no others.
-  /// - Parameter programs: the folder with kube-apiserver and kubectl.
+  /// - Parameter programs: the directory with kube-apiserver and kubectl.
   package static func with<Value: Sendable>(
     _ objects: [ObjectChange], at revision: UInt64, programs: String, _ settings: StorageSettings,
     _ body: @escaping @Sendable (PastServer) throws -> Value
@@ -73,8 +73,8 @@ package final class PastServer {
   }
 
   private func start(_ settings: StorageSettings, output: Int32) throws -> Int32 {
-    let authority = try KubernetesCA.generate()
-    let serving = try authority.issueServer(addresses: [])
+    let ca = try KubernetesCA.generate()
+    let serving = try ca.issueServer(addresses: [])
     let key = try path(of: serving.privateKeyPEM)
     let certificate = try path(of: serving.certificatePEM)
     let token = hex(Random.bytes(16))
@@ -82,7 +82,7 @@ package final class PastServer {
       of: """
         {"apiVersion": "v1", "kind": "Config", "current-context": "past",
          "clusters": [{"name": "past", "cluster": {"server": "https://127.0.0.1:6443",
-           "certificate-authority": "\(try path(of: authority.certificatePEM))"}}],
+           "certificate-authority": "\(try path(of: ca.certificatePEM))"}}],
          "users": [{"name": "past", "user": {"token": "\(token)"}}],
          "contexts": [{"name": "past", "context": {"cluster": "past", "user": "past"}}]}
         """)

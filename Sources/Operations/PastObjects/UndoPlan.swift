@@ -17,7 +17,7 @@ package struct UndoPlan: Sendable {
     package var unusable: [ObjectKey: String] = [:]
     /// Like `apps/v1`.
     package var servedVersions: Set<String> = []
-    /// The volumes whose folders no member has, each with a sentence about that.
+    /// The volumes whose directories no member has, each with a sentence about that.
     package var lostVolumes: [String: String] = [:]
     /// The addresses that only one Service can have.
     package var floatingAddresses: Set<String> = []
@@ -30,7 +30,7 @@ package struct UndoPlan: Sendable {
   package private(set) var keys: [ObjectKey] = []
   /// What stays deleted, and why.
   package private(set) var missing: [ObjectKey: String] = [:]
-  /// Those that were made anew, and stay as they are.
+  /// The objects that were created again. They stay as they are.
   package private(set) var replaced: [ObjectKey] = []
   /// muster's volumes among `keys`, each with the node that its object names.
   package var volumes: [String: String] = [:]
@@ -75,7 +75,7 @@ package struct UndoPlan: Sendable {
     let pods = facts.then.keys.filter { $0.parts.resource == "pods" && isRemade($0) }
     let remadePods = Set(pods.compactMap { facts.then[$0]??.uid })
     for key in waiting where key == root || !endsWithPod(key, of: remadePods) {
-      missing[key] = lack(of: key)
+      missing[key] = absenceReason(of: key)
     }
     if let reason = missing[root] {
       throw Failure("\(root.arguments) cannot come back: \(reason)", .refused)
@@ -184,7 +184,7 @@ package struct UndoPlan: Sendable {
       && (owners.isEmpty || owners.contains { alive.contains($0.uid) })
   }
 
-  private func lack(of key: ObjectKey) -> String {
+  private func absenceReason(of key: ObjectKey) -> String {
     if let holder = Self.holders(of: key).first(where: { !exists($0) }) {
       return "\(holder) is deleted. To bring that back: muster undo \(holder.arguments)"
     }

@@ -30,8 +30,8 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     help: ArgumentHelp(
       "How often to ask the API servers for the current list (default: 30s); 0: never.",
       valueName: "duration"),
-    transform: { try DurationText.seconds($0, allowingZero: true) })
-  var refreshInterval: Int64?
+    transform: { try DurationText.parse($0, allowingZero: true) })
+  var refreshInterval: Duration?
   @Option(
     file: "Credentials for asking and checking them: authority and user of its current context.")
   var kubeconfig: String?
@@ -50,8 +50,8 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     help: ArgumentHelp(
       "How long connections to a removed server may go on (default: 10m).",
       valueName: "duration"),
-    transform: { try DurationText.seconds($0, allowingZero: true) })
-  var drain: Int64?
+    transform: { try DurationText.parse($0, allowingZero: true) })
+  var drain: Duration?
   @Option(
     help: ArgumentHelp("Clients at one time; further ones wait (default: 8192).", valueName: "n"))
   var maxConnections: Int?
@@ -78,8 +78,8 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     proxy.kubeconfig = kubeconfig
     proxy.refreshInterval = refreshInterval
     proxy.check = check
-    proxy.connectTimeout = connectTimeout
-    proxy.firstByteTimeout = firstByteTimeout
+    proxy.connectTimeout = connectTimeout.map { .seconds($0) }
+    proxy.firstByteTimeout = firstByteTimeout.map { .seconds($0) }
     proxy.drainGrace = drain
     proxy.maxConnections = maxConnections
     var logging = log.given

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 
 struct AddNode: AsyncParsableCommand {
@@ -24,11 +25,11 @@ struct AddNode: AsyncParsableCommand {
   }
 
   @OptionGroup var agent: LocalAgent
-  @OptionGroup var patience: TimeoutOption
+  @OptionGroup var timeout: TimeoutOption
   @Option(
     name: [.customLong("token-ttl"), .customShort("l")],
     duration: "How long it is valid. Like 90s, 5m or 1h30m.")
-  var lifetime: Int64 = 3600
+  var lifetime: Duration = .seconds(3600)
   @Option(help: ArgumentHelp("How many nodes it admits; 0 for any number.", valueName: "n"))
   var uses: UInt32 = 1
   @Flag(help: "Admit a worker only.")
@@ -52,9 +53,9 @@ struct AddNode: AsyncParsableCommand {
 
   func run() async throws {
     let request = InvitationRequest(
-      command: CommandID.generate().description, uses: uses, ttlSeconds: lifetime,
+      command: CommandID.generate().description, uses: uses, ttlSeconds: lifetime.wholeSeconds,
       role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: token)
-    let invitation = try await agent.client.append(API.invite(request), timeout: patience.duration)
+    let invitation = try await agent.client.append(API.invite(request), timeout: timeout.duration)
     let text = InvitationText(invitation)
     switch format {
     case .pretty: Terminal.out(text.pretty)

@@ -177,7 +177,7 @@ struct Reset: AsyncParsableCommand {
     var request = LocalLeave(local: true, timeoutSeconds: 60)
     request.reset = true
     try await ProgressStream.follow(
-      API.leave(request), of: agent.client, timeout: 60,
+      API.leave(request), of: agent.client, timeout: .seconds(60),
       lost: "the agent ended meanwhile. It goes on by itself when it runs again",
       interrupted: "the agent goes on with it; see: muster status")
   }

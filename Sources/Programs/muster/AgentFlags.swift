@@ -28,7 +28,7 @@ struct AgentFlags<Command: TakesAgentOptions>: ParsableArguments, CustomReflecta
     for option in Command.definitions {
       let key = Key(stringValue: option.name)
       switch option.property {
-      case .text(let path, _), .folder(let path):
+      case .text(let path, _), .directory(let path):
         given[keyPath: path] = try values.decode(Option<String?>.self, forKey: key).wrappedValue
       case .number(let path, _):
         given[keyPath: path] = try values.decode(Option<Int?>.self, forKey: key).wrappedValue
@@ -50,7 +50,8 @@ struct AgentFlags<Command: TakesAgentOptions>: ParsableArguments, CustomReflecta
     func help(_ value: String?) -> ArgumentHelp { ArgumentHelp(option.help, valueName: value) }
     switch option.property {
     case .text(_, let value): return Option<String?>(name: name, help: help(value))
-    case .folder: return Option<String?>(name: name, help: help("folder"), completion: .directory)
+    case .directory:
+      return Option<String?>(name: name, help: help("folder"), completion: .directory)
     case .number(_, let value): return Option<Int?>(name: name, help: help(value))
     case .list(_, let value):
       return Option<[String]>(wrappedValue: [], name: name, help: help(value))

@@ -91,15 +91,15 @@ struct BackupCommand: AsyncParsableCommand {
       request.checksAll = check
       return try await agent.follow(request)
     }
-    let (isFolder, disk) = try inspect(target)
+    let (isDirectory, disk) = try inspect(target)
     let backup = try await ClusterBackup(
       of: agent.directory, report: { Terminal.note(escapedForDisplay($0)) }, objects: findObjects)
     let secret = try secret.read(agent.directory, isNew: true)
-    let folder = BackupDirectory(
+    let destination = BackupDirectory(
       target, cluster: backup.node.cluster, node: backup.node.name, at: .now,
       isComplete: backup.doubt == nil)
     let (notice, objects) = try await backup.write(
-      to: isFolder ? folder.newPath : target, secret: secret)
+      to: isDirectory ? destination.newPath : target, secret: secret)
     if !unrecorded { disk?.remember() }
     Terminal.note(
       "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
@@ -111,7 +111,7 @@ struct BackupCommand: AsyncParsableCommand {
           "warning: args/ names \(path), which is not in the backup. As a setting it would be: "
             + "muster set \(setting)=\(shellQuoted(path))"))
     }
-    if let keep { try folder.prune(keeping: keep) }
+    if let keep { try destination.prune(keeping: keep) }
     if let doubt = backup.doubt {
       if !unrecorded {
         // The agent may be stopped. The failure below tells the operator in any case.
@@ -145,17 +145,19 @@ struct BackupCommand: AsyncParsableCommand {
     return (export, reason.rawValue)
   }
 
-  /// Returns whether the target is a folder, and its disk. No folder is created: its disk may not
-  /// be mounted.
-  private func inspect(_ target: String) throws(Failure) -> (isFolder: Bool, disk: BackupDisk?) {
-    let isFolder = target != "-" && LocalAgent.exists(target + "/.")
-    let folder = isFolder || keep != nil ? target : FileSystem.parent(of: target)
-    guard LocalAgent.exists(folder + "/.") else {
+  /// Returns whether the target is a directory, and its disk. No directory is created: its disk may
+  /// not be mounted.
+  private func inspect(_ target: String) throws(Failure) -> (isDirectory: Bool, disk: BackupDisk?) {
+    let isDirectory = target != "-" && LocalAgent.exists(target + "/.")
+    let destination = isDirectory || keep != nil ? target : FileSystem.parent(of: target)
+    guard LocalAgent.exists(destination + "/.") else {
       throw Failure(
-        "there is no folder \(escapedForDisplay(folder)) for the backup. Create it, or mount its "
-          + "disk")
+        "there is no folder \(escapedForDisplay(destination)) for the backup. Create it, or "
+          + "mount its disk")
     }
-    if !isFolder { try NewFile.requireUnused(target) }
-    return (isFolder, target == "-" ? nil : try BackupDisk(of: folder, for: agent.directory))
+    if !isDirectory { try NewFile.requireUnused(target) }
+    return (
+      isDirectory, target == "-" ? nil : try BackupDisk(of: destination, for: agent.directory)
+    )
   }
 }

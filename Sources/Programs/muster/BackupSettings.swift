@@ -40,7 +40,7 @@ extension LocalAgent {
   /// Waits for a round of backups.
   func follow(_ request: RoundRequest) async throws {
     try await ProgressStream.follow(
-      API.backUp(request), of: client, timeout: 7 * 86_400,
+      API.backUp(request), of: client, timeout: .seconds(7 * 86_400),
       lost: "the agent here ended. A backup that has begun goes on; see: muster volume list",
       interrupted: "the backup goes on; see: muster volume list")
   }

@@ -39,7 +39,7 @@ struct ClientProgram {
   func find(_ name: String) -> String? {
     let path = (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map(String.init)
     var own = directory.managedPrograms
-    do { own = try directory.programFolder } catch { Terminal.note("warning: \(error)") }
+    do { own = try directory.programDirectory } catch { Terminal.note("warning: \(error)") }
     return ([own].compactMap(\.self) + path).map { "\($0)/\(name)" }
       .first { access($0, X_OK) == 0 }
   }

@@ -60,32 +60,34 @@ struct DatastoreCommand: AsyncParsableCommand {
     @Argument(
       help: ArgumentHelp("The folder for the three files.", valueName: "folder"),
       completion: .directory)
-    var folder: String
+    var path: String
 
     func run() async throws {
       try agent.directory.requireReadable()
       if !agent.directory.exists(agent.directory.kubernetes) { try agent.directory.requireNode() }
       let credentials = try KubernetesFiles(agent.directory).datastoreCredentials()
-      let folder = DataDirectory(
-        self.folder.hasPrefix("/")
-          ? self.folder : "\(FileManager.default.currentDirectoryPath)/\(self.folder)")
+      let destination = DataDirectory(
+        path.hasPrefix("/")
+          ? path : "\(FileManager.default.currentDirectoryPath)/\(path)")
       let files = [
-        ("ca.crt", credentials.authority, 0o644), ("client.crt", credentials.certificate, 0o644),
+        ("ca.crt", credentials.ca, 0o644), ("client.crt", credentials.certificate, 0o644),
         ("client.key", credentials.key, 0o600),
       ]
-      for (name, _, _) in files where folder.exists("\(folder.path)/\(name)") {
-        throw Failure("cannot write \(folder.path)/\(name): it exists already; name another folder")
+      for (name, _, _) in files where destination.exists("\(destination.path)/\(name)") {
+        throw Failure(
+          "cannot write \(destination.path)/\(name): it exists already; name another folder")
       }
       for (name, text, mode) in files {
-        try folder.write(Array(text.utf8), to: "\(folder.path)/\(name)", mode: UInt32(mode))
+        try destination.write(
+          Array(text.utf8), to: "\(destination.path)/\(name)", mode: UInt32(mode))
       }
       let urls = try await servedURLs().filter { $0.hasPrefix("https://") }
       Terminal.out(
         """
         --etcd-servers=\(urls.isEmpty ? "https://ADDRESS:2379" : urls.joined(separator: ","))
-        --etcd-cafile=\(folder.path)/ca.crt
-        --etcd-certfile=\(folder.path)/client.crt
-        --etcd-keyfile=\(folder.path)/client.key
+        --etcd-cafile=\(destination.path)/ca.crt
+        --etcd-certfile=\(destination.path)/client.crt
+        --etcd-keyfile=\(destination.path)/client.key
 
         """)
       if urls.isEmpty {

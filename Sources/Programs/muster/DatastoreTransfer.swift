@@ -106,7 +106,7 @@ struct ImportDatastore: AsyncParsableCommand {
       try file.map { try ExportedFile($0, keepingIn: agent.directory) }
       ?? ExportedFile(emptyIn: agent.directory)
     try await agent.warnOfCollisions(with: exported)
-    if let file, file != "-", try agent.directory.programFolder != nil {
+    if let file, file != "-", try agent.directory.programDirectory != nil {
       try warnOfMissingKeys(in: file)
     }
     let datastore = try await agent.datastore(taking: exported.index.countedSize, replacing: force)
@@ -179,7 +179,7 @@ struct CopyDatastore: AsyncParsableCommand {
 
   func run() async throws {
     try agent.directory.requireNode()
-    let address = ServerAddress(from, authority: cacert, certificate: cert, key: key)
+    let address = ServerAddress(from, ca: cacert, certificate: cert, key: key)
     let source = try await RemoteDatastore.connect(to: address)
     let target = try await agent.datastore(taking: 0, replacing: force)
     let own = try await agent.client.call(API.datastore.with(.own))
@@ -303,7 +303,7 @@ extension LocalAgent {
 
   /// Names what in a copy does not fit the Kubernetes that muster runs here.
   fileprivate func warnOfCollisions(with copy: ExportedFile) async throws {
-    guard try directory.programFolder != nil else { return }
+    guard try directory.programDirectory != nil else { return }
     let history = try await HistoryReader.open(directory).history
     for warning in try copy.collisions(with: try history.state(at: history.head)) {
       Terminal.note("warning: \(warning)")
@@ -315,7 +315,7 @@ extension LocalAgent {
     let path = directory.newArchivePath("objects-before-import")
     Terminal.note("the objects that are replaced stay in \(escapedForDisplay(path))")
     do {
-      try directory.makeFolder(directory.retiredData)
+      try directory.makeDirectory(directory.retiredData)
       let file = try NewFile(path)
       _ = try await DatastoreExport.write(datastore) { try file.write($0) }
       try file.finish()

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Volumes
 
-/// Reads a whole folder in a process of its own. The agents at both ends of a move start it.
+/// Reads a whole directory in a process of its own. The agents at both ends of a move start it.
 struct DigestDirectory: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "digest-folder", abstract: "Print the digest by which a move verifies a volume.",
@@ -9,11 +9,11 @@ struct DigestDirectory: ParsableCommand {
 
   @Flag var withoutContent = false
   @Flag var withoutAliases = false
-  @Argument var folder: String
+  @Argument(help: ArgumentHelp(valueName: "folder")) var path: String
 
   func run() throws {
     let digest = try DirectoryDigest.of(
-      folder, readsContent: !withoutContent, countsAliases: !withoutAliases)
+      path, readsContent: !withoutContent, countsAliases: !withoutAliases)
     Terminal.out(digest + "\n")
   }
 }

@@ -29,10 +29,10 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
   var wait = false
   @Option(
     name: [.long, .customShort("t")], duration: "How long --wait may take; then exit code 7.")
-  var timeout: Int64 = 60
+  var timeout: Duration = .seconds(60)
 
   func run() async throws {
-    let deadline = Deadline(after: .seconds(timeout))
+    let deadline = Deadline(after: timeout)
     var report = HealthPrinter(isSpoken: output.format == .pretty)
     while true {
       let answer = try await currentHealth()

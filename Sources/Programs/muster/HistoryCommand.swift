@@ -89,7 +89,7 @@ struct HistoryCommand: AsyncParsableCommand {
       if output.format == .pretty { notes.forEach(Terminal.note) }
     }
 
-    private func notes(on found: ChangeQuery.Found, _ archive: NodeArchive) throws -> [String] {
+    private func notes(on found: ChangeQuery.Matches, _ archive: NodeArchive) throws -> [String] {
       var notes = found.changes.isEmpty ? ["No such change was found."] : []
       if found.isCut {
         notes.append("These are the newest \(limit). For more, use --limit or --until.")
@@ -138,7 +138,7 @@ struct HistoryCommand: AsyncParsableCommand {
         return (key, try end.flatMap { try reader.object(key, at: $0) } != nil)
       }
       try await ProgressStream.follow(
-        API.forget(key.text), of: agent.client, timeout: 120,
+        API.forget(key.text), of: agent.client, timeout: .seconds(120),
         lost: "the agent here ended. Repeat the command",
         interrupted: "to be sure that the values are gone, repeat the command")
       Terminal.out("No archive has a value of \(escapedForDisplay(key.arguments)) any more.\n")

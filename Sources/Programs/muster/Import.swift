@@ -38,7 +38,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   @Argument(
     help: ArgumentHelp("The folder to create; none with --seed.", valueName: "folder"),
     completion: .directory)
-  var folder: String?
+  var destination: String?
   @Flag(help: "Start a new cluster in the data directory.")
   var seed = false
   @Option(help: ArgumentHelp("Why, for the event that records it.", valueName: "text"))
@@ -47,7 +47,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   @OptionGroup var node: AgentFlags<Self>
 
   func validate() throws {
-    if seed == (folder != nil) {
+    if seed == (destination != nil) {
       throw ValidationError("give a folder to create, or --seed to start a new cluster")
     }
     if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil {
@@ -56,10 +56,10 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   }
 
   func run() async throws {
-    if let folder {
-      let count = try HistoryReader.restore(file: file, to: folder)
+    if let destination {
+      let count = try HistoryReader.restore(file: file, to: destination)
       return Terminal.out(
-        "imported \(count) events into \(folder); look at them with --file \(folder)\n")
+        "imported \(count) events into \(destination); look at them with --file \(destination)\n")
     }
     let options = try optionsFile.options(agent, flags: node.given)
     let result = try await ClusterSeeder(options, from: file).createCluster(

@@ -72,7 +72,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let beginsEarly = directory.isFresh && directory.hasService && geteuid() == 0
     try directory.prepare()
     if fetchOnly {
-      return Terminal.out(store.folder(of: try await source.fetch(version, into: store)) + "\n")
+      return Terminal.out(store.path(of: try await source.fetch(version, into: store)) + "\n")
     }
     let options = try optionsWithoutPrograms()
     let current = try store.current
@@ -90,10 +90,10 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       let restored = directory.inheritedRelease?.description
       let begin: @Sendable (ProgramSet) async throws -> Void = { set in
         Terminal.showStatus("")
-        _ = try await start(with: store.folder(of: set), optionsFile)
+        _ = try await start(with: store.path(of: set), optionsFile)
         hasBegun.replace(by: true)
       }
-      programs = store.folder(
+      programs = store.path(
         of: try await source.fetch(
           version ?? restored, into: store, begin: beginsEarly ? begin : nil))
     } else if let current, try await asksForOtherPrograms(than: current, in: store) {
@@ -130,19 +130,20 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     return try await AgentUnit(directory).start(anew: isChanged) || !isChanged
   }
 
-  /// The same `--with` again repeats a command that was interrupted.
+  /// Returns whether other programs are asked for. An unchanged `--with` repeats an interrupted
+  /// command.
   private func asksForOtherPrograms(than set: ProgramSet, in store: ProgramStore) async throws
     -> Bool
   {
     for choice in try source.choices.map(CompanionChoice.init(parsing:))
-    where try await !choice.isMet(in: store.folder(of: set)) {
+    where try await !choice.isMet(in: store.path(of: set)) {
       return true
     }
     return false
   }
 
   /// Fetches what a server lacks of its set, as after an interruption, or as a former worker.
-  /// - Returns: the folder with the programs if the source now has others.
+  /// - Returns: the directory with the programs if the source now has others.
   private func complete(_ set: ProgramSet, in store: ProgramStore) async throws -> String? {
     guard try NodeFile.load(agent.directory)?.role != .worker, try !store.missing(of: set).isEmpty
     else { return nil }
@@ -154,7 +155,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       "warning: the source now has other programs than the cluster has recorded, so no machine can "
         + "join. Afterwards, run: muster upgrade \(set.release)\(from) --no-backup"
         + agent.directory.option)
-    return store.folder(of: fetched)
+    return store.path(of: fetched)
   }
 
   /// Returns the new content of `agent.yaml`; nil if the flags change nothing.
@@ -204,7 +205,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let name = try NodeFile.load(agent.directory)?.name
     var deadline = Deadline(after: Self.stepLimit)
     var said: Set<String> = []
-    var patience: Deadline?
+    var alertDeadline: Deadline?
     var state = ""
     while !deadline.hasPassed {
       let answer = try await agent.client.call(API.components.with(.brief))
@@ -218,8 +219,9 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       }
       let alert = answer.alerts(on: name ?? "this node").first
       let isStarting = answer.components.contains { $0.state == .starting }
-      patience = alert == nil || isStarting ? nil : patience ?? Deadline(after: .seconds(10))
-      if let alert, patience?.hasPassed == true {
+      alertDeadline =
+        alert == nil || isStarting ? nil : alertDeadline ?? Deadline(after: .seconds(10))
+      if let alert, alertDeadline?.hasPassed == true {
         throw Failure("\(alert.text)\nnext: \(alert.fix)")
       }
       state = answer.components.first { $0.state != .ready }.map { "\($0.name) is not ready" } ?? ""
@@ -274,8 +276,8 @@ struct AgentUnit {
     guard directory.hasService, geteuid() == 0 else { return false }
     Terminal.note("start the agent")
     do {
-      try await LocalMachine.run(["systemctl", "enable", "muster"], .patient)
-      try await LocalMachine.run(["systemctl", anew ? "restart" : "start", "muster"], .patient)
+      try await LocalMachine.run(["systemctl", "enable", "muster"], .longTimeout)
+      try await LocalMachine.run(["systemctl", anew ? "restart" : "start", "muster"], .longTimeout)
     } catch {
       throw Failure("the agent does not start: \(error). See: journalctl -eu muster")
     }

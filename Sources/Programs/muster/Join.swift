@@ -57,8 +57,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   var tokenFile: String?
   @Option(
     help: ArgumentHelp("How long to wait for a server that is not up yet.", valueName: "duration"),
-    transform: { try DurationText.seconds($0) })
-  var wait: Int64?
+    transform: { try DurationText.parse($0) })
+  var wait: Duration?
   @Flag(help: "Only check whether it would be admitted.")
   var dryRun = false
   @Flag(
@@ -70,7 +70,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   @Flag(help: "End a join that is under way or timed out, unless the cluster admitted the node.")
   var cancel = false
   @Option(duration: TimeoutOption.help)
-  var timeout: Int64 = 60
+  var timeout: Duration = .seconds(60)
 
   func validate() throws {
     if connection.isEmpty, !cancel {
@@ -80,11 +80,12 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
 
   func run() async throws {
     let text = connection == ["-"] ? try Self.read() : connection.joined(separator: " ")
-    let patience = Deadline(after: .seconds(wait ?? 0))
-    let string = cancel ? "" : try await awaitServer(text, until: patience).text
+    let deadline = Deadline(after: wait ?? .zero)
+    let string = cancel ? "" : try await awaitServer(text, until: deadline).text
     var body = LocalJoin(
       connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
-      replaces: replace, name: name, cancel: cancel, force: force, timeoutSeconds: Double(timeout))
+      replaces: replace, name: name, cancel: cancel, force: force,
+      timeoutSeconds: Double(timeout.wholeSeconds))
     if arbiter {
       guard !body.worker else {
         throw ValidationError("--arbiter and --worker exclude one another")
@@ -93,16 +94,17 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     }
     if !cancel { try await prepareNode() }
     try await agent.awaitStart()
-    let waitLeft = patience.remaining.components.seconds
+    let waitLeft = deadline.remaining.wholeSeconds
     body.waitSeconds = waitLeft > 0 ? Double(waitLeft) : nil
-    let limit = timeout + waitLeft
+    let limit = timeout + .seconds(waitLeft)
     try await ProgressStream.follow(
       API.join(body), of: agent.client, timeout: limit,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
         + "(see muster status) if the cluster admitted this node; the same join attaches to it",
       interrupted: dryRun
         ? "nothing was changed"
-        : "the agent goes on joining for up to \(limit) s. The same join attaches "
+        : "the agent goes on joining for up to \(limit.wholeSeconds) s. "
+          + "The same join attaches "
           + "to it, muster join --cancel ends it, and muster status tells what this node is")
     if !dryRun, !cancel, !arbiter { await warnUnlessPodsWork() }
   }
@@ -130,7 +132,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   /// The node has joined, so nothing here changes the exit code.
   private func warnUnlessPodsWork() async {
     do {
-      let why = try await ProbeWait(agent: agent, limit: .seconds(timeout)).obstacle()
+      let why = try await ProbeWait(agent: agent, limit: timeout).obstacle()
       if let why { Terminal.note("warning: the node has joined, but \(why)") }
     } catch {
       Terminal.note("warning: it is not known whether pods work here: \(error)")

@@ -28,7 +28,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
   static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
     try await ProgressStream.follow(
-      API.changeComponents(change), of: agent.client, timeout: 600,
+      API.changeComponents(change), of: agent.client, timeout: .seconds(600),
       lost: "the agent ended meanwhile. When it runs again, repeat the command",
       interrupted: "the agent goes on with it; see: muster kubernetes status")
   }
@@ -250,8 +250,8 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     func run() async throws {
       try await ProgressStream.follow(
-        API.rotateAuthority(LocalRotation(finish: finish, force: force, reason: reason)),
-        of: agent.client, timeout: 3600,
+        API.rotateCA(LocalRotation(finish: finish, force: force, reason: reason)),
+        of: agent.client, timeout: .seconds(3600),
         lost: "the agent ended meanwhile. When it runs again, repeat the command",
         interrupted: "the agent goes on with it; see: muster events --type kubernetes-ca.rotated")
     }

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import NodeChanges
 import NodeFiles
 
@@ -23,7 +24,7 @@ struct Leave: AsyncParsableCommand {
   @Flag(help: "Leave without asking the cluster, when it cannot be reached or has no quorum.")
   var local = false
   @Option(duration: TimeoutOption.help)
-  var timeout: Int64 = 60
+  var timeout: Duration = .seconds(60)
 
   @Flag(
     help: ArgumentHelp(
@@ -54,11 +55,14 @@ struct Leave: AsyncParsableCommand {
     }
     try await ProgressStream.follow(
       API.leave(
-        LocalLeave(local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout))),
-      of: agent.client, timeout: timeout + timeout / 2,
+        LocalLeave(
+          local: local, cancel: cancel, force: force,
+          timeoutSeconds: Double(timeout.wholeSeconds))),
+      of: agent.client, timeout: timeout + .seconds(timeout.wholeSeconds / 2),
       lost: "the agent ended while the node was leaving. It goes on by itself when it runs again "
         + "(see muster status) if the cluster took it in; else this node stays a member",
-      interrupted: "the agent goes on leaving for up to \(timeout) s. muster leave --cancel ends "
+      interrupted: "the agent goes on leaving for up to \(timeout.wholeSeconds) s. "
+        + "muster leave --cancel ends "
         + "it; muster status tells what this node is")
   }
 

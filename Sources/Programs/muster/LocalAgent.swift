@@ -42,10 +42,9 @@ struct LocalAgent: ParsableArguments {
 struct TimeoutOption: ParsableArguments {
   static let help = "How long to try; then exit code 7. Like 90s or 5m."
 
-  @Option(duration: TimeoutOption.help)
-  var timeout: Int64 = 10
+  @Option(name: .customLong("timeout"), duration: TimeoutOption.help)
+  var duration: Duration = .seconds(10)
 
-  var duration: Duration { .seconds(timeout) }
 }
 
 /// `--format` and `-o` are one option.
@@ -58,12 +57,12 @@ extension ArgumentHelp {
   static var reason: Self { Self("Why, for the log.", valueName: "text") }
 }
 
-extension Option<Int64> {
-  /// An option that takes a duration like `90s` or `5m`, and holds it in seconds.
-  init(wrappedValue: Int64, name: NameSpecification = .long, duration help: String) {
+extension Option<Duration> {
+  /// An option that takes a duration like `90s` or `5m`.
+  init(wrappedValue: Duration, name: NameSpecification = .long, duration help: String) {
     self.init(
       wrappedValue: wrappedValue, name: name, help: ArgumentHelp(help, valueName: "duration"),
-      transform: { try DurationText.seconds($0) })
+      transform: { try DurationText.parse($0) })
   }
 }
 

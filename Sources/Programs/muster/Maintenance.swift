@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 import NodeOptions
 
@@ -25,14 +26,14 @@ struct Maintenance: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @OptionGroup var patience: TimeoutOption
+    @OptionGroup var timeout: TimeoutOption
     @Argument(help: .node, completion: .nodes)
     var node: String
     @Option(
       name: .customLong("for"),
       help: ArgumentHelp("How long maintenance lasts, like 30m.", valueName: "duration"),
-      transform: { try DurationText.seconds($0) })
-    var seconds: Int64?
+      transform: { try DurationText.parse($0) })
+    var duration: Duration?
     @Option(help: .reason)
     var reason = ""
     @Flag(help: "Only show the effects of its absence.")
@@ -48,12 +49,12 @@ struct Maintenance: AsyncParsableCommand {
       if dryRun {
         return try await ConfirmationOptions.printPreview(drain ? "drain" : "reboot", node, agent)
       }
-      try await submit(node, enter: true, seconds: seconds, reason: reason, agent, patience)
+      try await submit(node, enter: true, duration: duration, reason: reason, agent, timeout)
       guard drain else { return }
       let request = MaintenanceRequest(
         command: "", target: node, enter: true, seconds: nil, reason: "")
       try await ProgressStream.follow(
-        API.drain(request), of: agent.client, timeout: 330,
+        API.drain(request), of: agent.client, timeout: .seconds(330),
         lost: "the agent ended meanwhile. When it runs again, repeat the command",
         interrupted: "the drain goes on until the maintenance ends: muster maintenance exit \(node)"
       )
@@ -71,23 +72,24 @@ struct Maintenance: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @OptionGroup var patience: TimeoutOption
+    @OptionGroup var timeout: TimeoutOption
     @Argument(help: .node, completion: .nodes)
     var node: String
     @Option(help: .reason)
     var reason = ""
 
     func run() async throws {
-      try await submit(node, enter: false, seconds: nil, reason: reason, agent, patience)
+      try await submit(node, enter: false, duration: nil, reason: reason, agent, timeout)
     }
   }
 
   private static func submit(
-    _ node: String, enter: Bool, seconds: Int64?, reason: String, _ agent: LocalAgent,
-    _ patience: TimeoutOption
+    _ node: String, enter: Bool, duration: Duration?, reason: String, _ agent: LocalAgent,
+    _ timeout: TimeoutOption
   ) async throws {
     let request = MaintenanceRequest(
-      command: CommandID.generate().description, target: node, enter: enter, seconds: seconds,
+      command: CommandID.generate().description, target: node, enter: enter,
+      seconds: duration?.wholeSeconds,
       reason: reason)
     let notice = Task {
       try await Task.sleep(for: .milliseconds(500))
@@ -98,7 +100,7 @@ struct Maintenance: AsyncParsableCommand {
     }
     defer { notice.cancel() }
     let appended = try await agent.client.append(
-      API.maintenance(request), timeout: patience.duration)
+      API.maintenance(request), timeout: timeout.duration)
     let state = enter ? "in maintenance" : "not in maintenance any more"
     Terminal.out("\(node) is \(state) (index \(appended.last)).\n")
     for note in appended.notes ?? [] { Terminal.out(note + "\n") }

@@ -143,7 +143,7 @@ struct Muster: AsyncParsableCommand {
 }
 
 /// `muster` with a single command.
-private struct RootOf<Command: ParsableCommand>: AsyncParsableCommand {
+private struct SingleCommandRoot<Command: ParsableCommand>: AsyncParsableCommand {
   static var configuration: CommandConfiguration {
     CommandConfiguration(
       commandName: "muster", version: Version.program, subcommands: [Command.self])
@@ -151,7 +151,7 @@ private struct RootOf<Command: ParsableCommand>: AsyncParsableCommand {
 }
 
 extension ParsableCommand {
-  fileprivate static var ownRoot: any AsyncParsableCommand.Type { RootOf<Self>.self }
+  fileprivate static var ownRoot: any AsyncParsableCommand.Type { SingleCommandRoot<Self>.self }
 }
 
 /// A command that reports the fault tolerance itself. All others end with a warning while no node

@@ -82,15 +82,20 @@ extension Timestamp {
   init(typed text: String, forms: String = Self.forms) throws {
     var hint = ""
     do {
-      if let time = try Selector(typed: text).moment(now: .now), time.milliseconds >= 0 {
+      if let time = try Selector(typed: text).moment(now: .now), time >= .epoch {
         self = time
         return
       }
     } catch {
-      // It says which zone to add.
-      if "\(error)".firstRange(of: "is ambiguous") != nil { hint = ". \(error)" }
+      // The error says which zone to add.
+      if Self.needsZone(Muster.unescapedTime(text)) { hint = ". \(error)" }
     }
     throw ValidationError("that is not \(forms)" + hint)
+  }
+
+  /// Returns whether a text that was refused is a date or a time of day that only lacks its zone.
+  private static func needsZone(_ text: String) -> Bool {
+    lacksZone(text) || (try? Selector(text, zone: 0)) != nil
   }
 }
 

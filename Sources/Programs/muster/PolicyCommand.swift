@@ -64,7 +64,7 @@ struct PolicyCommand: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @OptionGroup var patience: TimeoutOption
+    @OptionGroup var timeout: TimeoutOption
     @Argument(help: "The setting.")
     var setting: SettingName
     @Argument(help: "Its new value.")
@@ -93,7 +93,7 @@ struct PolicyCommand: AsyncParsableCommand {
           "policy", proposal.previewTarget, keeping: "the policy", warning: warning, agent)
       else { return }
       let appended = try await agent.client.append(
-        API.changePolicy(change), timeout: patience.duration)
+        API.changePolicy(change), timeout: timeout.duration)
       if let size = change.datastoreLimitMebibytes { try await requireLimit(size) }
       Terminal.out("\(proposal.name) is \(proposal.value) since index \(appended.last).\n")
     }

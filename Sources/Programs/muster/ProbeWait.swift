@@ -9,12 +9,12 @@ struct ProbeWait {
 
   /// A failure is reported once it has lasted for some seconds already. A node that has just begun
   /// gets this much more, in which it may take the tunnel.
-  private static let patience = Duration.seconds(15)
+  private static let gracePeriod = Duration.seconds(15)
 
   /// Returns why no pod can work here; nil if one does, or if the node has no probes.
   func obstacle() async throws -> String? {
     let deadline = Deadline(after: limit)
-    var patience: Deadline?
+    var graceDeadline: Deadline?
     var hasSpoken = false
     while !deadline.hasPassed {
       let answer: ComponentsAnswer
@@ -34,8 +34,8 @@ struct ProbeWait {
       let ofProbe =
         probes.failures.first ?? answer.conditions?.first { $0.isOne(of: .networkProbe) }
       let alert = ofProbe ?? (isStarting ? nil : answer.alerts(on: "this node").first)
-      patience = alert == nil ? nil : patience ?? Deadline(after: Self.patience)
-      if let alert, patience?.hasPassed == true { return "\(alert.text)\nnext: \(alert.fix)" }
+      graceDeadline = alert == nil ? nil : graceDeadline ?? Deadline(after: Self.gracePeriod)
+      if let alert, graceDeadline?.hasPassed == true { return "\(alert.text)\nnext: \(alert.fix)" }
       try await Task.sleep(for: .milliseconds(100))
     }
     return "no pod could be tried here yet. The agent goes on\nnext: muster doctor"

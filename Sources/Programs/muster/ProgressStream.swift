@@ -8,14 +8,14 @@ import Platform
 enum ProgressStream {
   /// Requests the change and prints its progress until it ends.
   /// - Parameters:
-  ///   - timeout: how many seconds the agent may take.
+  ///   - timeout: how long the agent may take.
   ///   - lost: the message if the agent ends before it reports how the change ended.
   ///   - interrupted: the message if this command is ended (Ctrl-C, SIGTERM, a closed terminal)
   ///     while the agent goes on; the exit code is 7 too.
   /// - Throws: `APIError` as the agent reports it; `Failure` with exit code 7 if the agent ends
   ///   first.
   static func follow(
-    _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Int64,
+    _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Duration,
     lost: String, interrupted: String
   ) async throws {
     let interruption = await InterruptSignals()
@@ -31,7 +31,7 @@ enum ProgressStream {
     var hasStarted = false
     var end: ProgressLine?
     do {
-      try await client.stream(route, timeout: .seconds(timeout + 30)) { bytes in
+      try await client.stream(route, timeout: timeout + .seconds(30)) { bytes in
         let line = try JSON.decode(ProgressLine.self, bytes)
         hasStarted = true
         if let progress = line.progress { Terminal.note(progress) }

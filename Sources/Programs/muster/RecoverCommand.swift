@@ -66,7 +66,7 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
     try await ProgressStream.follow(
       API.recover(LocalRecovery(nodes: plan.nodes, acceptsLoss: acceptLoss, reason: reason)),
       of: client,
-      timeout: 3600,
+      timeout: .seconds(3600),
       lost:
         "the agent ended meanwhile. Start it; if muster status then names no leader, run muster "
         + "recover again",

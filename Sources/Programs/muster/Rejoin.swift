@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 
 struct Rejoin: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -19,12 +20,13 @@ struct Rejoin: AsyncParsableCommand {
   @Flag(help: "Rejoin although this node still runs a control plane. Its own changes are lost.")
   var force = false
   @Option(duration: TimeoutOption.help)
-  var timeout: Int64 = 120
+  var timeout: Duration = .seconds(120)
 
   func run() async throws {
     try await ProgressStream.follow(
-      API.rejoin(LocalRejoin(force: force, timeoutSeconds: Double(timeout))), of: agent.client,
-      timeout: timeout + 60,
+      API.rejoin(LocalRejoin(force: force, timeoutSeconds: Double(timeout.wholeSeconds))),
+      of: agent.client,
+      timeout: timeout + .seconds(60),
       lost: "the agent ended meanwhile. Start it; muster status then tells what this node is",
       interrupted: "the agent goes on with it; see: muster status")
   }

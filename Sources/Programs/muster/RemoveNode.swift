@@ -18,7 +18,7 @@ struct RemoveNode: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
-  @OptionGroup var patience: TimeoutOption
+  @OptionGroup var timeout: TimeoutOption
   @Argument(help: .node, completion: .nodes)
   var node: String
   @Flag(help: "Remove it although it is alive; needs --reason.")
@@ -36,7 +36,7 @@ struct RemoveNode: AsyncParsableCommand {
     }
     let request = RemovalRequest(
       command: CommandID.generate().description, target: node, force: force, reason: reason)
-    let appended = try await agent.client.append(API.remove(request), timeout: patience.duration)
+    let appended = try await agent.client.append(API.remove(request), timeout: timeout.duration)
     Terminal.out("\(node) was removed at index \(appended.last).\n")
     let notes = appended.notes ?? ["Workloads on \(node) run until the machine is stopped."]
     for note in notes { Terminal.out(note + "\n") }

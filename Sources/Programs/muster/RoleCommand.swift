@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Membership
 
 struct RoleCommand: AsyncParsableCommand {
@@ -28,7 +29,7 @@ struct RoleCommand: AsyncParsableCommand {
   @Option(help: .reason)
   var reason = ""
   @Option(duration: TimeoutOption.help)
-  var timeout: Int64 = 60
+  var timeout: Duration = .seconds(60)
   @OptionGroup var confirmation: ConfirmationOptions
 
   enum TargetRole: String, ExpressibleByArgument, CaseIterable {
@@ -44,7 +45,7 @@ struct RoleCommand: AsyncParsableCommand {
     guard try await confirmation.shouldProceed(verb, node, agent) else { return }
     let body = LocalRoleChange(
       command: CommandID.generate().description, target: node, role: role.rawValue, reason: reason,
-      timeoutSeconds: Double(timeout))
+      timeoutSeconds: Double(timeout.wholeSeconds))
     try await ProgressStream.follow(
       API.changeRole(body), of: agent.client, timeout: timeout,
       lost:

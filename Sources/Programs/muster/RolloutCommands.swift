@@ -38,7 +38,7 @@ struct RolloutOptions: ParsableArguments {
 extension LocalAgent {
   func follow(_ request: RolloutRequest) async throws {
     try await ProgressStream.follow(
-      API.rollOut(request), of: client, timeout: 7 * 86_400,
+      API.rollOut(request), of: client, timeout: .seconds(7 * 86_400),
       lost: "the agent here ended. A rollout that has begun goes on; see: muster rollout",
       interrupted: "the cluster goes on with it; see: muster rollout")
   }
@@ -78,25 +78,25 @@ struct UpgradeCommand: AsyncParsableCommand {
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
 
-  /// The release that the argument names; nil for a folder, even if that is called `v1.37`.
+  /// The release that the argument names; nil for a directory, even if that is called `v1.37`.
   private var release: String? {
     guard let number = TypedValue.release(target) else { return nil }
-    let isFolder = number != target && FileStatus(target, followingLinks: true) != nil
-    return isFolder ? nil : number
+    let isDirectory = number != target && FileStatus(target, followingLinks: true) != nil
+    return isDirectory ? nil : number
   }
 
   func run() async throws {
     var plan = RolloutPlan(.upgrade)
-    plan.folder = release ?? DataDirectory.absolute(DataDirectory(target).path)
+    plan.directory = release ?? DataDirectory.absolute(DataDirectory(target).path)
     let store = ProgramStore(agent.directory)
     if let current = try store.current {
       var source = source
-      if release == nil { source.from = plan.folder }
+      if release == nil { source.from = plan.directory }
       guard try NodeFile.load(agent.directory)?.role == .controlPlane else {
         throw Failure("this node is a worker; run the command on a control-plane node", .refused)
       }
       let set = try await source.fetch(release, into: store, after: current)
-      plan.folder = "\(set.release)"
+      plan.directory = "\(set.release)"
       plan.changes = [Setting(SettingKey.programs, "\(set)")]
       Terminal.note("the other nodes fetch \(set.summary)")
     } else if source.from != nil || !source.choices.isEmpty {
@@ -107,7 +107,7 @@ struct UpgradeCommand: AsyncParsableCommand {
     if !options.dryRun, !noBackup {
       plan.isForced = options.force
       try await agent.follow(RolloutRequest(.check(plan)))
-      if backup == nil { try agent.directory.makeFolder(agent.directory.retiredData) }
+      if backup == nil { try agent.directory.makeDirectory(agent.directory.retiredData) }
       var command = try BackupCommand.parse([
         "--data-dir", agent.directory.path, "--", backup ?? agent.directory.retiredData,
       ])
@@ -187,13 +187,13 @@ struct RolloutCommand: AsyncParsableCommand {
         muster rollout resume
       """)
 
-  enum Steering: String, CaseIterable, ExpressibleByArgument {
+  enum Action: String, CaseIterable, ExpressibleByArgument {
     case status, follow, pause, resume, abort
   }
 
   @OptionGroup var origin: HistoryOrigin
   @Argument(help: "What to do.")
-  var action = Steering.status
+  var action = Action.status
   @Option(help: .reason)
   var reason = ""
 

@@ -13,7 +13,7 @@ enum Script {
     let file = FileManager.default.temporaryDirectory.appending(
       path: "muster-bisect-\(getpid()).json")
     try Data(input.utf8).write(to: file)
-    // A file that remains is in the temporary folder, and the next step overwrites it.
+    // A file that remains is in the temporary directory, and the next step overwrites it.
     defer { try? FileManager.default.removeItem(at: file) }
     let input = open(file.path, O_RDONLY | O_CLOEXEC)
     defer { close(input) }

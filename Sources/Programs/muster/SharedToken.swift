@@ -12,7 +12,7 @@ import SettingInput
 
 /// The secret of an invitation that all machines get before the first one has started.
 struct SharedToken {
-  private static let lifetime: Int64 = 3600
+  private static let lifetime = Duration.seconds(3600)
 
   let secret: String
 
@@ -37,7 +37,8 @@ struct SharedToken {
         "that token was made an invitation before, which lasts an hour. See: muster token list")
     }
     let request = InvitationRequest(
-      command: CommandID.generate().description, uses: 0, ttlSeconds: Self.lifetime, role: nil,
+      command: CommandID.generate().description, uses: 0, ttlSeconds: Self.lifetime.wholeSeconds,
+      role: nil,
       token: secret)
     _ = try await agent.client.append(API.invite(request), timeout: .seconds(30))
     Terminal.note("machines with that token can join for an hour")

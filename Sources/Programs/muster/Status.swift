@@ -43,8 +43,8 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       "How long to wait: --wait-ready (0, the default: for ever), --wait-available (5m; 0: for"
         + " ever), --consistent (10s).",
       valueName: "duration"),
-    transform: { try DurationText.seconds($0, allowingZero: true) })
-  var timeout: Int64?
+    transform: { try DurationText.parse($0, allowingZero: true) })
+  var timeout: Duration?
   @Flag(help: "Fail rather than answer without the leader's confirmation.")
   var consistent = false
 
@@ -88,18 +88,19 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     isatty(STDOUT_FILENO) == 1 && (format == .pretty || format == .short)
   }
 
-  private func answer(waitSeconds: UInt64? = nil, timeout: Duration) async throws -> String {
-    let limit = self.timeout.flatMap { $0 == 0 ? nil : $0 } ?? 10
+  private func answer(wait: Duration? = nil, timeout: Duration) async throws -> String {
+    let limit = self.timeout.flatMap { $0 == .zero ? nil : $0 } ?? .seconds(10)
     var route = API.status.with(.format, format.rawValue)
-    if consistent { route = route.with(.consistent).with(.timeout, .seconds(limit)) }
+    if consistent { route = route.with(.consistent).with(.timeout, limit) }
     if isInteractive { route = route.with(.outage).fitting(Terminal.screen) }
     return try await agent.client.call(
-      route.with(.wait, waitSeconds), timeout: timeout + .seconds(consistent ? limit : 0))
+      route.with(.wait, wait.map { UInt64(clamping: $0.wholeSeconds) }),
+      timeout: timeout + (consistent ? limit : .zero))
   }
 
   /// Retries until an agent is ready to answer or the time is over.
   private func answerWhenReady() async throws -> String {
-    let end = timeout.flatMap { $0 == 0 ? nil : Deadline(after: .seconds($0)) }
+    let end = timeout.flatMap { $0 == .zero ? nil : Deadline(after: $0) }
     // A script may have started the first agent a moment ago.
     var adviceTime: Deadline? = Deadline(after: .seconds(3))
     while true {
@@ -109,8 +110,8 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       }
       let left = end.map { max($0.remaining, .seconds(1)) } ?? .seconds(60)
       do {
-        let wait = left.components.seconds
-        return try await answer(waitSeconds: UInt64(clamping: wait), timeout: .seconds(wait + 10))
+        let wait = Duration.seconds(left.wholeSeconds)
+        return try await answer(wait: wait, timeout: wait + .seconds(10))
       } catch {
         let mayPass = error is NotRunning || (error as? APIError)?.exitCode == .timedOut
         guard mayPass, end?.hasPassed != true else {
@@ -124,13 +125,13 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   /// Waits until nothing prevents the restart of another node.
   private func waitUntilAvailable() async throws {
-    let seconds = timeout ?? 300
-    let deadline = Deadline(after: .seconds(seconds))
+    let limit = timeout ?? .seconds(300)
+    let deadline = Deadline(after: limit)
     var lastReported = ""
     while let obstacle = try await availabilityObstacle() {
       if obstacle != lastReported { Terminal.note("waiting: \(obstacle)") }
       lastReported = obstacle
-      guard seconds == 0 || !deadline.hasPassed else {
+      guard limit == .zero || !deadline.hasPassed else {
         throw Failure(
           "timed out: \(obstacle). Restart no other node until that has ended (see: muster status)",
           .timedOut)

@@ -26,9 +26,9 @@ struct TargetOptions: ParsableArguments {
 
   /// Returns nil if the text names a file.
   func target(_ text: String) throws -> BackupTarget? {
-    let isFolder = LocalAgent.exists("\(text)/\(SavedData.cluster)/config")
+    let isDirectory = LocalAgent.exists("\(text)/\(SavedData.cluster)/config")
     let isRemote = !LocalAgent.exists(text) && ["s3:", "sftp:"].contains(where: text.hasPrefix)
-    guard isFolder || isRemote else {
+    guard isDirectory || isRemote else {
       guard credentials == nil, from == nil, moment.latest == nil, moment.snapshot == nil else {
         throw Failure(
           "--credentials, --from and --at are for a target \(BackupTarget.forms), with the "
@@ -36,7 +36,7 @@ struct TargetOptions: ParsableArguments {
       }
       return nil
     }
-    let typed = BackupTarget.normalized(isFolder ? DataDirectory.absolute(text) : text)
+    let typed = BackupTarget.normalized(isDirectory ? DataDirectory.absolute(text) : text)
     guard let target = BackupTarget(typed) else {
       throw Failure("a target is \(BackupTarget.forms), without a password", .usage)
     }
@@ -71,8 +71,8 @@ struct TargetOptions: ParsableArguments {
 
     // With a node here the restore is refused, which needs only the file.
     let isWhole = !isDryRun && !directory.exists(directory.nodeFile)
-    let folder = DataDirectory.absolute(directory.backupInTransit) + "-fetched"
-    try directory.removeTree(folder)
+    let fetchedPath = DataDirectory.absolute(directory.backupInTransit) + "-fetched"
+    try directory.removeTree(fetchedPath)
     Terminal.note("get the backup of \(snapshot.time.rfc3339)")
     if snapshot.correctedTime != nil {
       Terminal.note("warning: that date or this machine's clock is wrong")
@@ -80,16 +80,16 @@ struct TargetOptions: ParsableArguments {
     let content = ClusterSnapshot(in: repository, of: directory)
     do {
       let file = try await FetchDisplay.run { _ in
-        try await content.fetch(snapshot.id, isWhole: isWhole, to: folder)
+        try await content.fetch(snapshot.id, isWhole: isWhole, to: fetchedPath)
       }
       FetchDisplay.restoreSignals()
-      if isWhole { try content.install(from: folder) }
+      if isWhole { try content.install(from: fetchedPath) }
       try await restore(file, credentials?.file(salt: Random.bytes(16)))
     } catch {
-      try directory.removeTree(folder)
+      try directory.removeTree(fetchedPath)
       throw error
     }
-    try directory.removeTree(folder)
+    try directory.removeTree(fetchedPath)
     guard isWhole else { return }
     try directory.write([], to: directory.restoredVolumes)
     Terminal.out("Each volume comes back once a machine with the name of its node is a member.\n")

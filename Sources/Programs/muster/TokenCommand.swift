@@ -42,7 +42,7 @@ struct TokenCommand: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @OptionGroup var patience: TimeoutOption
+    @OptionGroup var timeout: TimeoutOption
     @Argument(
       help: ArgumentHelp("The invitation's id, as token list shows it.", valueName: "id"),
       completion: .invitations)
@@ -50,7 +50,7 @@ struct TokenCommand: AsyncParsableCommand {
 
     func run() async throws {
       let appended = try await agent.client.append(
-        API.revoke.of(id).with(.command, CommandID.generate()), timeout: patience.duration)
+        API.revoke.of(id).with(.command, CommandID.generate()), timeout: timeout.duration)
       Terminal.out("token \(id) was revoked at index \(appended.last).\n")
     }
   }

@@ -124,7 +124,7 @@ struct UndoCommand: AsyncParsableCommand {
 
   private func carryOut(_ undo: Undo) async throws {
     try await ProgressStream.follow(
-      API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: 600,
+      API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: .seconds(600),
       lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
       interrupted: "an undo that has begun goes on; see: muster events --type undo")
   }

@@ -48,7 +48,7 @@ struct UserCommand: AsyncParsableCommand {
 
     func run() async throws {
       var request = UserRequest(
-        name: name, role: role, seconds: try DurationText.seconds(ttl), reason: reason)
+        name: name, role: role, seconds: try DurationText.parse(ttl).wholeSeconds, reason: reason)
       guard !namespace.isEmpty else {
         Terminal.out(try await agent.client.call(API.addUser(request), timeout: .seconds(30)))
         if role == .edit {

@@ -75,8 +75,10 @@ struct VolumeCommand: AsyncParsableCommand {
     var words: [String]
     @Flag(help: "End a move or a restore that is under way. The volume stays as it is.")
     var cancel = false
-    @Flag(help: "Take the folder that the node has already, in place of the data in use.")
-    var useFolder = false
+    @Flag(
+      name: .customLong("use-folder"),
+      help: "Take the folder that the node has already, in place of the data in use.")
+    var usesDirectory = false
     @OptionGroup var options: TransferOptions
 
     func validate() throws {
@@ -91,7 +93,7 @@ struct VolumeCommand: AsyncParsableCommand {
     func run() async throws {
       var change = options.change(cancel ? .cancel : .move, of: cancel ? words : words.dropLast())
       change.node = cancel ? nil : words.last
-      change.usesFolder = useFolder
+      change.usesFolder = usesDirectory
       try await agent.follow(change)
     }
   }
@@ -196,7 +198,7 @@ struct BackupMoment: ParsableArguments {
 extension LocalAgent {
   fileprivate func follow(_ change: VolumeChange) async throws {
     try await ProgressStream.follow(
-      API.changeVolumes(change), of: client, timeout: 7 * 86_400,
+      API.changeVolumes(change), of: client, timeout: .seconds(7 * 86_400),
       lost: "the agent here ended. What has begun goes on; see: muster volume list",
       interrupted: "what has begun goes on. To end it: muster volume move --cancel "
         + change.claims.map(shellQuoted).joined(separator: " "))

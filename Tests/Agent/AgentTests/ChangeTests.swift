@@ -21,7 +21,7 @@ import Testing
 struct ChangeTests {
   enum Case: CaseIterable {
     case firstStart, restore, join, joinAsWorker, moveToSuccessor, leave, leaveAsWorker, removal
-    case promotion, demotion, arbiter, promise, recovery, following, newAuthority, address
+    case promotion, demotion, arbiter, promise, recovery, following, newCA, address
 
     var beginsAsWorker: Bool { [.moveToSuccessor, .leaveAsWorker, .promotion].contains(self) }
     /// Whether the next start finishes it without being asked again.
@@ -43,22 +43,22 @@ struct ChangeTests {
   }
 
   /// What counts of a data directory. Ids that a change draws are left out.
-  struct Picture: Equatable {
+  struct Snapshot: Equatable {
     var file: NodeFile?
     var lastIndex: UInt64?
-    var authorityKey: [UInt8]?
+    var caKey: [UInt8]?
     var files: [String]
 
     /// Also checks what every start needs: keys, and a log or a list that fits node.json.
     init(_ directory: DataDirectory, known ids: [String]) throws {
       file = try NodeFile.load(directory)
-      authorityKey = try directory.read(directory.kubernetes + "/ca.key")
+      caKey = try directory.read(directory.kubernetes + "/ca.key")
       files = [directory.joinIntent, directory.leaveIntent, directory.workerState].filter(
         directory.exists)
       guard let found = file else { return }
       _ = try NodeIdentity.load(from: directory.identity)
       if found.role == .worker {
-        #expect(!directory.hasContent(directory.log) && authorityKey == nil)
+        #expect(!directory.hasContent(directory.log) && caKey == nil)
         #expect(try WorkerState.load(directory)?.list.cluster == found.cluster)
       } else {
         let log = try EventLog.open(directory: directory.log, mode: .readOnly)
@@ -79,7 +79,9 @@ struct ChangeTests {
     role: .controlPlane,
     address: "10.0.0.9", clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
   private static let ids = [0xa, 0xb, 0xc].map { ClusterID($0).description }
-  private static let authorities = (0..<2).compactMap { _ in try? KubernetesCA.generate() }
+  private static let certificateAuthorities = (0..<2).compactMap { _ in
+    try? KubernetesCA.generate()
+  }
 
   private static func answer(_ cluster: String, withKey: Bool = true) -> JoinAnswer {
     let server = EndpointsAnswer.ListedServer(
@@ -90,8 +92,8 @@ struct ChangeTests {
       cluster: cluster, incarnation: 1, index: 9, name: "n2",
       endpoints: EndpointsAnswer(cluster: cluster, incarnation: 1, index: 9, servers: [server]),
       members: [], introductions: [],
-      kubernetesCA: authorities[1].certificatePEM,
-      kubernetesKey: withKey ? authorities[1].privateKeyPEM : nil, clock: 0)
+      kubernetesCA: certificateAuthorities[1].certificatePEM,
+      kubernetesKey: withKey ? certificateAuthorities[1].privateKeyPEM : nil, clock: 0)
   }
 
   private static func join(
@@ -116,7 +118,8 @@ struct ChangeTests {
     let directory = settings.dataDirectory
     try await runner.run(.firstStart(Self.first), settings)
     try KubernetesFiles(directory).store(
-      certificate: Self.authorities[0].certificatePEM, key: Self.authorities[0].privateKeyPEM)
+      certificate: Self.certificateAuthorities[0].certificatePEM,
+      key: Self.certificateAuthorities[0].privateKeyPEM)
     if which.beginsAsWorker {
       try await runner.run(try Self.join(Self.ids[1], worker: true, directory), settings)
     }
@@ -140,7 +143,7 @@ struct ChangeTests {
       _ = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
       return try Self.join(Self.ids[2], worker: true, as: NodeID(0xcc).description, directory)
     case .leave, .leaveAsWorker:
-      let intent = LeaveIntent(cluster: file.cluster, departed: true, keepsAuthority: true)
+      let intent = LeaveIntent(cluster: file.cluster, departed: true, keepsCA: true)
       try intent.save(directory)
       return .leave(intent, file, settings)
     case .removal:
@@ -165,7 +168,7 @@ struct ChangeTests {
       var answer = Self.answer(file.cluster)
       answer.recovery = RecoveryMark(incarnation: 2, index: 5)
       return .following(try #require(answer.recovery), answer)
-    case .newAuthority: return .newAuthority(Self.authorities[1], .finished)
+    case .newCA: return .newCA(Self.certificateAuthorities[1], .finished)
     case .address: return .address
     }
   }
@@ -200,8 +203,8 @@ struct ChangeTests {
     }
   }
 
-  private func picture(_ settings: AgentSettings) throws -> Picture {
-    var picture = try Picture(settings.dataDirectory, known: Self.ids)
+  private func picture(_ settings: AgentSettings) throws -> Snapshot {
+    var picture = try Snapshot(settings.dataDirectory, known: Self.ids)
     picture.files = picture.files.map { String($0.dropFirst(settings.dataDirectory.path.count)) }
     return picture
   }
@@ -211,8 +214,8 @@ struct ChangeTests {
     let archived =
       (try? FileManager.default.contentsOfDirectory(atPath: directory.retiredData)) ?? []
     return ([directory.log] + archived.map { "\(directory.retiredData)/\($0)" }).contains {
-      folder in
-      guard let log = try? EventLog.open(directory: folder, mode: .readOnly) else { return false }
+      logPath in
+      guard let log = try? EventLog.open(directory: logPath, mode: .readOnly) else { return false }
       defer { log.close() }
       return log.identity.cluster == 0xa && log.lastIndex > 0
     }
@@ -222,7 +225,7 @@ struct ChangeTests {
     "After a crash at any step the node can start, has its events, and ends as without the crash",
     arguments: Case.allCases)
   func crash(_ which: Case) async throws {
-    var expected: Picture?
+    var expected: Snapshot?
     try await withDataDirectory { settings in
       try await prepare(which, settings)
       let before = try picture(settings)
@@ -316,13 +319,13 @@ struct ChangeTests {
   func lock() async throws {
     let changed = VersionSignal()
     let lock = ChangeLock(raising: changed)
-    try lock.begin(.authority)
+    try lock.begin(.caRotation)
     #expect(throws: Failure.self) { try lock.begin(.leave) }
     await #expect(throws: Failure.self) { try await lock.begin(.leave, after: .departure) }
-    async let second: Void = lock.begin(.authority, after: .authority)
+    async let second: Void = lock.begin(.caRotation, after: .caRotation)
     while !changed.hasWaiters { await Task.yield() }
     lock.end()
     try await second
-    #expect(lock.current == .authority)
+    #expect(lock.current == .caRotation)
   }
 }

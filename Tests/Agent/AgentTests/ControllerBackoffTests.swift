@@ -1,3 +1,4 @@
+import Basics
 import Testing
 
 @testable import Membership
@@ -7,7 +8,7 @@ import Testing
   /// Plays turns of ten seconds, and returns for how many seconds after the last a drain waits.
   private func delay(after turns: [Component], pause: Int = 0) -> Int {
     var backoff = ControllerBackoff()
-    var now = Duration.seconds(1000)
+    var now = Instant.zero + .seconds(1000)
     for (index, component) in zip(UInt64(1)..., turns) {
       var rollout = Rollout(RolloutPlan(.restart), at: index)
       rollout.position.step = RolloutStep(node: NodeID(1), joinIndex: 1, component: component)

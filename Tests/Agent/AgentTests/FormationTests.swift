@@ -14,13 +14,13 @@ struct FormationTests {
   }
 
   private func write(_ text: String, _ path: String) throws {
-    let folder = (path as NSString).deletingLastPathComponent
+    let parent = (path as NSString).deletingLastPathComponent
     try FileManager.default.createDirectory(
-      atPath: folder, withIntermediateDirectories: true)
+      atPath: parent, withIntermediateDirectories: true)
     try text.write(toFile: path, atomically: true, encoding: .utf8)
   }
 
-  /// Returns the content of `data.mdb` in each folder of the archive whose name has that prefix.
+  /// Returns the content of `data.mdb` in each directory of the archive whose name has that prefix.
   private func archivedLogs(_ prefix: String, _ directory: DataDirectory) throws -> [[UInt8]?] {
     try FileManager.default.contentsOfDirectory(atPath: directory.retiredData)
       .filter { $0.hasPrefix(prefix) }

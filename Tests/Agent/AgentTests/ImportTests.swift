@@ -8,8 +8,8 @@ import Testing
 @Suite("A log created from an export file")
 struct ImportTests {
   /// Writes an export with valid hashes but unreadable events.
-  private func export(_ folder: URL, count: UInt64) throws -> String {
-    let log = folder.appending(path: "source").path
+  private func export(_ scratch: URL, count: UInt64) throws -> String {
+    let log = scratch.appending(path: "source").path
     try EventLog.create(directory: log, identity: LogIdentity(cluster: 1, node: 1))
     let source = try EventLog.open(directory: log, mode: .readWrite)
     source.submit(
@@ -19,7 +19,7 @@ struct ImportTests {
     source.close()
     let stored = try EventLog.open(directory: log, mode: .readOnly)
     defer { stored.close() }
-    let file = folder.appending(path: "file.muster").path
+    let file = scratch.appending(path: "file.muster").path
     var bytes: [UInt8] = []
     try EventHistory(LogSource(stored)).export { bytes += $0 }
     try Data(bytes).write(to: URL(filePath: file))
@@ -28,11 +28,11 @@ struct ImportTests {
 
   @Test("is deleted if an event cannot be read, and existing files are never deleted")
   func failed() throws {
-    let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
-    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-    defer { try? FileManager.default.removeItem(at: folder) }
-    let file = try export(folder, count: 3)
-    let target = folder.appending(path: "target").path
+    let scratch = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+    try FileManager.default.createDirectory(at: scratch, withIntermediateDirectories: true)
+    defer { try? FileManager.default.removeItem(at: scratch) }
+    let file = try export(scratch, count: 3)
+    let target = scratch.appending(path: "target").path
     #expect(throws: HistoryError.self) { try HistoryReader.restore(file: file, to: target) }
     #expect(!FileManager.default.fileExists(atPath: target))
     try FileManager.default.createDirectory(atPath: target, withIntermediateDirectories: false)

@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Replication
 import Testing
@@ -21,18 +22,20 @@ struct InputBatcherTests {
   func acknowledgements() {
     var batcher = InputBatcher()
     let jobs = [job(6), job(7, isNew: true), job(6), job(7, rejected: true), job(7)]
-    let waits = jobs.map { batcher.willSubmit($0, at: 0) }
+    let waits = jobs.map { batcher.willSubmit($0, at: .zero) }
     #expect(waits == [false, false, false, false, true])
-    #expect(batcher.deadline == 5_000_000)
+    #expect(batcher.deadline == Instant(nanoseconds: 5_000_000))
   }
 
   @Test("A withdrawal does not overtake a request that waits for a write")
   func withdrawal() {
     var batcher = InputBatcher()
     let request = Request(id: CommandID(high: 1, low: 1), command: .leave(NodeID(2)), actor: "n2")
-    _ = batcher.willSubmit(job(7, isNew: true), at: 0)
-    let early = batcher.take([.request(1, request, deadline: .max), .withdraw(request.id)], at: 1)
-    let late = batcher.take([], at: 5_000_000)
+    _ = batcher.willSubmit(job(7, isNew: true), at: .zero)
+    let early = batcher.take(
+      [.request(1, request, deadline: .distantFuture), .withdraw(request.id)],
+      at: Instant(nanoseconds: 1))
+    let late = batcher.take([], at: Instant(nanoseconds: 5_000_000))
     #expect(early.isEmpty && late.count == 2)
   }
 }

@@ -1,8 +1,9 @@
+import Basics
 import Platform
 import Testing
 
 @testable import ControllerKit
-@testable import SiteFeature
+@testable import IngressFeature
 
 @Suite struct LegoTests {
   /// What lego 4.35.2 prints before it sleeps, after an answer with 429 and Retry-After.
@@ -18,8 +19,8 @@ import Testing
   private let lego = Lego(
     order: CertificateOrder(
       namespace: "shop", secret: "tls", names: ["a.example", "b.a.example"],
-      directory: "https://ca/dir", time: 0),
-    email: "me@example.org", folder: "/", variables: ["TOKEN": "top/secret"])
+      directory: "https://ca/dir", time: .epoch),
+    email: "me@example.org", workingDirectory: "/", variables: ["TOKEN": "top/secret"])
 
   private func outcome(_ message: String) -> OrderOutcome {
     lego.failure(
@@ -39,7 +40,9 @@ import Testing
     let bytes = Array(Self.limited.utf8)
     #expect((0...bytes.count).filter { Lego.isRateLimited(Array(bytes[..<$0])) } == [bytes.count])
     let found = lego.failure(Self.limited, ending: "was interrupted")
-    #expect(found.problem.contains("too many certificates") && found.retryAfter == 1_799_031_845)
+    #expect(
+      found.problem.contains("too many certificates")
+        && found.retryAfter == Timestamp(seconds: 1_799_031_845))
   }
 
   @Test(

@@ -28,7 +28,8 @@ let quietLogger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
 extension NodeFile {
   /// Plants node.json, as a change would have left it.
-  func save(_ directory: DataDirectory, into folder: String? = nil) throws {
-    try directory.write(try JSON.encode(self), to: (folder ?? directory.identity) + "/node.json")
+  func save(_ directory: DataDirectory, into identityPath: String? = nil) throws {
+    try directory.write(
+      try JSON.encode(self), to: (identityPath ?? directory.identity) + "/node.json")
   }
 }

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("A log on a disk of its own")
 struct OwnDiskTests {
-  /// A data directory beside the folders to which its links lead.
+  /// A data directory beside the directories to which its links lead.
   private struct Machine {
     let root: String
     var directory: DataDirectory { DataDirectory(root + "/data") }
@@ -16,11 +16,11 @@ struct OwnDiskTests {
 
     init(links: [String]) throws {
       root = NSTemporaryDirectory() + "muster-disks-\(UUID().uuidString)"
-      try directory.makeFolder(directory.path)
+      try directory.makeDirectory(directory.path)
       for link in links {
         let disk = link == "log" ? "/fast" : "/large"
-        try directory.makeFolder(root + disk + "/lost+found")
-        try directory.makeFolder(FileSystem.parent(of: "\(directory.path)/\(link)"))
+        try directory.makeDirectory(root + disk + "/lost+found")
+        try directory.makeDirectory(FileSystem.parent(of: "\(directory.path)/\(link)"))
         let isInPlainLog = link != "log" && !links.contains("log")
         try FileManager.default.createSymbolicLink(
           atPath: "\(directory.path)/\(link)",
@@ -34,18 +34,18 @@ struct OwnDiskTests {
 
     static let files = ["identity", "data.mdb", "datastore/log-1", "datastore/records-1/data.mdb"]
 
-    func fill(_ folder: String, with text: String, files: [String] = files) throws {
-      for file in files { try directory.write(Array(text.utf8), to: "\(folder)/\(file)") }
+    func fill(_ path: String, with text: String, files: [String] = files) throws {
+      for file in files { try directory.write(Array(text.utf8), to: "\(path)/\(file)") }
     }
 
     /// Returns the content of each file of a log.
-    func texts(_ folder: String) throws -> [String?] {
+    func texts(_ path: String) throws -> [String?] {
       try Self.files.map { file in
-        try directory.read("\(folder)/\(file)").map { String(decoding: $0, as: UTF8.self) }
+        try directory.read("\(path)/\(file)").map { String(decoding: $0, as: UTF8.self) }
       }
     }
 
-    /// Moves a folder, and returns copies of this machine after each step.
+    /// Moves a directory, and returns copies of this machine after each step.
     func crashes(moving source: String, to target: String) throws -> [Machine] {
       var copies: [Machine] = []
       try directory.moveByCopying(source, to: target) {

@@ -1,10 +1,11 @@
+import Basics
 import Testing
 
 @testable import AgentServer
 
 @Suite("Access to the history page")
 struct PageAccessTests {
-  private static let start: UInt64 = 1_000_000
+  private static let start = Instant(nanoseconds: 1_000_000)
 
   private static func accessWithLink() -> PageAccess {
     var access = PageAccess()
@@ -14,7 +15,7 @@ struct PageAccessTests {
 
   private static func open(
     _ access: inout PageAccess, _ session: String, _ link: String, cluster: String = "c1",
-    now: UInt64 = start
+    now: Instant = start
   ) -> Bool {
     access.open(session: session, link: link, cluster: cluster, now: now)
   }
@@ -35,21 +36,21 @@ struct PageAccessTests {
 
   @Test("A link is valid for five minutes, a session for twelve hours")
   func ends() {
-    let last = Self.start + PageAccess.linkLifetime - 1
+    let last = Self.start + PageAccess.linkLifetime - .nanoseconds(1)
     var access = Self.accessWithLink()
     let isOpen = Self.open(&access, "s1", "the link", now: last)
     #expect(isOpen)
     let end = last + PageAccess.sessionLifetime
-    #expect(access.admits(session: "s1", cluster: "c1", now: end - 1))
+    #expect(access.admits(session: "s1", cluster: "c1", now: end - .nanoseconds(1)))
     #expect(!access.admits(session: "s1", cluster: "c1", now: end))
     var late = Self.accessWithLink()
-    let isOpenAgain = Self.open(&late, "s1", "the link", now: last + 1)
+    let isOpenAgain = Self.open(&late, "s1", "the link", now: last + .nanoseconds(1))
     #expect(!isOpenAgain)
     // The failed attempt used up the link, so it is invalid even if the clock goes back.
     let isOpenLater = Self.open(&late, "s1", "the link")
     #expect(!isOpenLater)
-    #expect(PageAccess.linkLifetime == 300 * 1_000_000_000)
-    #expect(PageAccess.sessionLifetime == 12 * 3600 * 1_000_000_000)
+    #expect(PageAccess.linkLifetime == .seconds(300))
+    #expect(PageAccess.sessionLifetime == .seconds(12 * 3600))
   }
 
   @Test("A wrong link opens nothing, and does not use up the right one")

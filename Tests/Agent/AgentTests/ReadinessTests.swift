@@ -1,10 +1,10 @@
+import Basics
 import Testing
 
 @testable import NodeServices
 
 @Suite("Recording an API server's readiness in the log")
 struct ReadinessTests {
-  private static let second: UInt64 = 1_000_000_000
 
   /// Checks every two seconds a server that is ready when `isReady` returns true.
   /// - Returns: the seconds at which the log recorded a change.
@@ -15,7 +15,7 @@ struct ReadinessTests {
     var logged = recorded
     var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: seconds, by: 2) {
-      let now = (second + 1000) * Self.second
+      let now = Instant(seconds: second + 1000)
       let observed = isReady(second)
       if readiness.observe(observed, recorded: logged, at: now) {
         logged = observed
@@ -58,9 +58,9 @@ struct ReadinessTests {
     var logged = false
     var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: 86_400, by: 2) {
-      if readiness.observe(!logged, recorded: logged, at: second * Self.second) {
+      if readiness.observe(!logged, recorded: logged, at: Instant(seconds: second)) {
         logged.toggle()
-        readiness.didReport(at: second * Self.second)
+        readiness.didReport(at: Instant(seconds: second))
         changes.append(second)
       }
     }
@@ -74,9 +74,11 @@ struct ReadinessTests {
     var logged = false
     var changes = [UInt64]()
     for second in stride(from: UInt64(0), to: 3600, by: 2) {
-      guard readiness.observe(!logged, recorded: logged, at: second * Self.second) else { continue }
+      guard readiness.observe(!logged, recorded: logged, at: Instant(seconds: second)) else {
+        continue
+      }
       logged.toggle()
-      readiness.didReport(at: second * Self.second)
+      readiness.didReport(at: Instant(seconds: second))
       if logged, let last = changes.last { #expect(second - last <= 12) }
       changes.append(second)
     }
@@ -86,15 +88,16 @@ struct ReadinessTests {
   @Test("After an hour without changes the delay is as short as at first")
   func forgets() {
     var readiness = ReadinessDebouncer()
-    for n in 0..<10 { readiness.didReport(at: UInt64(n) * Self.second) }
-    #expect(readiness.requiredDuration(at: 20 * Self.second) == 640 * Self.second)
-    #expect(readiness.requiredDuration(at: 3700 * Self.second) == ReadinessDebouncer.hold)
+    for n in 0..<10 { readiness.didReport(at: Instant(seconds: n)) }
+    #expect(readiness.requiredDuration(at: Instant(seconds: 20)) == .seconds(640))
+    #expect(readiness.requiredDuration(at: Instant(seconds: 3700)) == ReadinessDebouncer.hold)
   }
 
   @Test("A change that could not be recorded is tried again at the next check")
   func untold() {
     var readiness = ReadinessDebouncer()
-    let answers = [0, ReadinessDebouncer.hold, ReadinessDebouncer.hold + 1].map {
+    let end = Instant.zero + ReadinessDebouncer.hold
+    let answers = [.zero, end, end + .nanoseconds(1)].map {
       readiness.observe(true, recorded: false, at: $0)
     }
     #expect(answers == [false, true, true])

@@ -11,16 +11,16 @@ import Testing
 
 /// A clock that stands still until a test moves it.
 final class TestClock: ServiceClock {
-  private typealias Sleeper = (id: UInt64, due: UInt64, wakeup: CheckedContinuation<Void, Never>)
-  private let state = Shared<(now: UInt64, sleepers: [Sleeper])>((0, []))
+  private typealias Sleeper = (id: UInt64, due: Instant, wakeup: CheckedContinuation<Void, Never>)
+  private let state = Shared<(now: Instant, sleepers: [Sleeper])>((.zero, []))
   private let signals: [VersionSignal]
   fileprivate let hasEnded = Shared(false)
 
   /// - Parameter signals: those that the service waits for without a time limit.
   init(idleAt signals: VersionSignal...) { self.signals = signals }
 
-  var now: UInt64 { state.value.now }
-  var wall: Timestamp { Timestamp(milliseconds: 1_800_000_000_000 + Int64(now / 1_000_000)) }
+  var now: Instant { state.value.now }
+  var wall: Timestamp { Timestamp(seconds: 1_800_000_000) + (now - .zero) }
   /// Whether the service has a timer, and does not only wait for a change.
   var hasTimer: Bool { !state.value.sleepers.isEmpty }
 
@@ -28,7 +28,7 @@ final class TestClock: ServiceClock {
     let id = Random.number()
     await withTaskCancellationHandler {
       await withCheckedContinuation { wakeup in
-        state.withLock { $0.sleepers.append((id, $0.now + duration.nanoseconds, wakeup)) }
+        state.withLock { $0.sleepers.append((id, $0.now + duration, wakeup)) }
         if Task.isCancelled { wake(id) }
       }
     } onCancel: {
@@ -44,8 +44,8 @@ final class TestClock: ServiceClock {
   }
 
   /// Lets time pass, one timer after another, and returns once the service waits again.
-  func pass(seconds: Int) async {
-    let end = now + Duration.seconds(seconds).nanoseconds
+  func pass(_ duration: Duration) async {
+    let end = now + duration
     while true {
       while !hasTimer, !hasEnded.value, !signals.contains(where: \.hasWaiters) {
         await Task.yield()

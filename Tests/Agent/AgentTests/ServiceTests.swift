@@ -19,7 +19,7 @@ import Testing
 struct ServiceTests {
   @Test("Services are cancelled, awaited and stopped in the reverse order of their start")
   func order() async {
-    struct Noting: NodeService {
+    struct RecordingService: NodeService {
       let name: String
       let notes: Shared<[String]>
       func run() async {
@@ -30,7 +30,9 @@ struct ServiceTests {
     }
     let stack = ServiceStack()
     let notes = Shared<[String]>([])
-    stack.start([Noting(name: "a", notes: notes), nil, Noting(name: "b", notes: notes)])
+    stack.start([
+      RecordingService(name: "a", notes: notes), nil, RecordingService(name: "b", notes: notes),
+    ])
     await stack.stop()
     #expect(notes.value == ["b ended", "b stopped", "a ended", "a stopped"] && stack.isEmpty)
   }
@@ -45,9 +47,9 @@ struct ServiceTests {
         line: { line.value }, send: { text in sent.withLock { $0.append(text) } }, clock: clock),
       on: clock
     ) {
-      await clock.pass(seconds: 20)
+      await clock.pass(.seconds(20))
       line.replace(by: "b")
-      await clock.pass(seconds: 20)
+      await clock.pass(.seconds(20))
       #expect(sent.value == ["STATUS=a", "STATUS=b"])
     }
   }
@@ -82,9 +84,9 @@ struct ServiceTests {
         IntentSettler(intents: leave, changed: changed, clock: clock, logger: quietLogger),
         on: clock
       ) {
-        await clock.pass(seconds: 14)
+        await clock.pass(.seconds(14))
         #expect(leave.end.value == early, "\(accepted)")
-        await clock.pass(seconds: 60)
+        await clock.pass(.seconds(60))
         #expect(leave.end.value == late && clock.hasTimer == (late == nil), "\(accepted)")
       }
     }
@@ -111,11 +113,11 @@ struct ServiceTests {
         if case .demoted(let notice) = $0 { notices.withLock { $0.append(notice.workerSince) } }
       }, noteAlerts: { _ in }, clock: clock)
     await running(check, on: clock) {
-      await clock.pass(seconds: 60)
+      await clock.pass(.seconds(60))
       #expect(nodes.requests.value.isEmpty && !clock.hasTimer)
       silence.replace(by: .seconds(5))
       changes.raise()
-      await clock.pass(seconds: 7)
+      await clock.pass(.seconds(7))
       #expect(notices.value == [9, 9] && nodes.requests.value.count == 4)
     }
   }
@@ -135,7 +137,7 @@ struct ServiceTests {
       moves: moves, log: TestLog(), client: nodes, found: { _ in found.withLock { $0 += 1 } },
       clock: clock)
     if areTwo {
-      await running(watch, on: clock) { await clock.pass(seconds: 25) }
+      await running(watch, on: clock) { await clock.pass(.seconds(25)) }
     } else {
       feed.finish()
       await watch.run()
@@ -157,11 +159,11 @@ struct ServiceTests {
       address: TestLog.record(1).endpoints.cluster,
       state: Shared(SuccessionState()), isListening: { true }, takeRejectedConnection: { false },
       invitation: {
-        times.withLock { $0.append(clock.now / 1_000_000_000) }
+        times.withLock { $0.append(clock.now.nanoseconds / 1_000_000_000) }
         return "string"
       }, client: TestNodes { _ in SuccessionAnswer(wantsInvitation: true) }, clock: clock,
       logger: quietLogger)
-    await running(notifier, on: clock) { await clock.pass(seconds: 120) }
+    await running(notifier, on: clock) { await clock.pass(.seconds(120)) }
     #expect(times.value == [0, 20, 50, 110])
   }
 
@@ -178,10 +180,10 @@ struct ServiceTests {
         return reports.value < 3 ? .unknown(reason: "") : .committed(first: 1, last: 1)
       }, pause: { .seconds(1) }, refusal: "", clock: clock, logger: quietLogger)
     await running(reporter, on: clock) {
-      await clock.pass(seconds: 10)
+      await clock.pass(.seconds(10))
       #expect(reports.value == 0)
       announcements.raise()
-      await clock.pass(seconds: 10)
+      await clock.pass(.seconds(10))
       #expect(reports.value == 3 && !clock.hasTimer)
     }
   }
@@ -208,10 +210,10 @@ struct ServiceTests {
     await running(watch, on: clock) {
       for isReady in [true, false, true, false, true, false] {
         state.replace(by: isReady)
-        await clock.pass(seconds: 8)
+        await clock.pass(.seconds(8))
       }
       #expect(reports.value == 0)
-      await clock.pass(seconds: 4)
+      await clock.pass(.seconds(4))
       #expect(reports.value == 1 && !recorded.value)
     }
   }
@@ -227,15 +229,15 @@ struct ServiceTests {
       servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },
       client: { nodes }, clock: clock, logger: quietLogger)
     await running(reporter, on: clock) {
-      await clock.pass(seconds: 30)
+      await clock.pass(.seconds(30))
       #expect(nodes.requests.value.isEmpty)
       board.post(
         [Condition(failing: Alert(.components, text: "it ended", fix: ""))], from: .components)
-      await clock.pass(seconds: 11)
+      await clock.pass(.seconds(11))
       #expect(
         nodes.requests.value.count == 3)
       board.post([], from: .components)
-      await clock.pass(seconds: 30)
+      await clock.pass(.seconds(30))
       #expect(nodes.requests.value.count == 4)
     }
   }

@@ -55,18 +55,17 @@ struct InvitationTests {
   func backoff() {
     var state = SuccessionState()
     let invitations = (0..<86_400 as Range<UInt64>).filter {
-      state.mayInvite("w1", now: $0 * 1_000_000_000)
+      state.mayInvite("w1", now: Instant(seconds: $0))
     }
     #expect(invitations.prefix(4) == [0, 15, 45, 105])
     #expect((25...40).contains(invitations.count), "\(invitations.count) events a day")
-    let other = state.mayInvite("w2", now: 0)
+    let other = state.mayInvite("w2", now: .zero)
     #expect(other)
   }
 }
 
 @Suite("Members with two agents")
 struct DuplicateAgentsTests {
-  private let second: UInt64 = 1_000_000_000
 
   @Test("cause an alert while both run, and one log line in ten minutes")
   func memory() {
@@ -76,15 +75,15 @@ struct DuplicateAgentsTests {
     for time in 100..<700 as Range<UInt64> {
       // The order in which the agents connect does not matter.
       let order = time.isMultiple(of: 2) ? addresses : addresses.reversed()
-      if duplicates.note(NodeID(2), at: order, now: time * second) { lines += 1 }
-      let alerts = duplicates.alerts(now: time * second) { _ in "n2" }
+      if duplicates.note(NodeID(2), at: order, now: Instant(seconds: time)) { lines += 1 }
+      let alerts = duplicates.alerts(now: Instant(seconds: time)) { _ in "n2" }
       #expect(alerts.count == 1 && alerts[0].text.contains("at 10.0.0.2:1 and 10.0.0.9:1"))
     }
     #expect(lines == 1)
-    #expect(duplicates.contains(NodeID(2), now: 750 * second))
-    #expect(!duplicates.contains(NodeID(2), now: 760 * second))
-    _ = duplicates.note(NodeID(2), at: addresses, now: 761 * second)
+    #expect(duplicates.contains(NodeID(2), now: Instant(seconds: 750)))
+    #expect(!duplicates.contains(NodeID(2), now: Instant(seconds: 760)))
+    _ = duplicates.note(NodeID(2), at: addresses, now: Instant(seconds: 761))
     duplicates.forget(NodeID(2))
-    #expect(!duplicates.contains(NodeID(2), now: 761 * second))
+    #expect(!duplicates.contains(NodeID(2), now: Instant(seconds: 761)))
   }
 }

@@ -10,7 +10,7 @@ import Testing
   @Test(
     "The folder of a new volume has that volume's name",
     arguments: ["/v/pvc-2", "/v/trash", "/v/pvc-1/..", "pvc-1", "/\n/pvc-1", ""])
-  func folder(_ path: String) throws {
+  func directory(_ path: String) throws {
     try VolumeCalls.check("/v/pvc-1", endsIn: "pvc-1", from: "w1")
     #expect(throws: Failure.self) { try VolumeCalls.check(path, endsIn: "pvc-1", from: "w1") }
   }

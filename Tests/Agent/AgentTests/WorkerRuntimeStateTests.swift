@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Testing
 import WorkerProxy
 
@@ -12,19 +13,22 @@ struct WorkerRuntimeStateTests {
 
   @Test("It is ready from the first answer until 90 s after the last")
   func readiness() {
-    var memory = WorkerRuntimeState(WorkerState(list(index: 5)), at: .seconds(10))
-    #expect(memory.unreadiness(at: .seconds(11)) == "no control-plane node has answered yet")
-    #expect(memory.timeWithoutContact(at: .seconds(11)) == .seconds(1))
-    memory.noteAnswer(at: .seconds(20))
-    #expect(memory.unreadiness(at: .seconds(110)) == nil)
-    #expect(memory.unreadiness(at: .seconds(111)) == "no control-plane node has answered for 91 s")
+    var memory = WorkerRuntimeState(WorkerState(list(index: 5)), at: Instant(seconds: 10))
+    #expect(
+      memory.unreadiness(at: Instant(seconds: 11)) == "no control-plane node has answered yet")
+    #expect(memory.timeWithoutContact(at: Instant(seconds: 11)) == .seconds(1))
+    memory.noteAnswer(at: Instant(seconds: 20))
+    #expect(memory.unreadiness(at: Instant(seconds: 110)) == nil)
+    #expect(
+      memory.unreadiness(at: Instant(seconds: 111)) == "no control-plane node has answered for 91 s"
+    )
   }
 
   @Test("A notice counts only if it is newer, and no known server has answered for 30 s")
   func notices() {
     var memory = WorkerRuntimeState(WorkerState(list(index: 5)), at: .zero)
     func takesNotice(index: UInt64, at second: Int) -> Bool {
-      let isKept = memory.keepNoticed(list(index: index), at: .seconds(second))
+      let isKept = memory.keepNoticed(list(index: index), at: Instant(seconds: second))
       let taken = memory.takeNoticedList()
       #expect(taken == (isKept ? list(index: index) : nil))
       return isKept

@@ -18,11 +18,11 @@ import Testing
   /// One other server is enough to take over, and an API server that does not withdraw is stopped.
   private static let partsOfDepartures = ["/v1/handover", "takes over", "/v1/kubernetes/withdraw"]
 
-  private static func join(_ site: FakeAgents, asWorker: Bool) -> ActLaws.Command {
+  private static func join(_ agents: FakeAgents, asWorker: Bool) -> ActLaws.Command {
     let join = LocalJoin(
-      connection: site.connectionString(at: site[1]), worker: asWorker, dryRun: false,
+      connection: agents.connectionString(at: agents[1]), worker: asWorker, dryRun: false,
       replaces: nil, timeoutSeconds: 20)
-    return { try await JoinOperation(site.newcomer).join(join) }
+    return { try await JoinOperation(agents.newcomer).join(join) }
   }
 
   private static func leave(_ node: FakeNode, isLocal: Bool = false) -> ActLaws.Command {
@@ -59,8 +59,8 @@ import Testing
     node.state.withLock { $0.images = [image] }
   }
 
-  private static func keepsImage(_ site: FakeAgents) -> Bool {
-    [1, 2].contains { site[$0].state.value.images.contains(image) }
+  private static func keepsImage(_ agents: FakeAgents) -> Bool {
+    [1, 2].contains { agents[$0].state.value.images.contains(image) }
   }
 
   static let joins = [
@@ -123,32 +123,32 @@ import Testing
     ActLaws(
       description: "a lost server rejoins", dispensable: deadServers,
       isHalfway: { $0[2].log.cluster.activeCount == 1 || $0[2].has(.leave) },
-      advised: { site in
-        try await site.settle()
-        guard site[2].log.cluster.activeCount == 1 else { return }
+      advised: { agents in
+        try await agents.settle()
+        guard agents[2].log.cluster.activeCount == 1 else { return }
         let join = LocalJoin(
-          connection: site.connectionString(at: site[3]), worker: false, dryRun: false,
+          connection: agents.connectionString(at: agents[3]), worker: false, dryRun: false,
           replaces: nil, timeoutSeconds: 20)
-        try await JoinOperation(site[2]).join(join)
+        try await JoinOperation(agents[2]).join(join)
       },
-      prepare: { site in
-        site.switchOff(1, 2)
-        try await recover(on: site[3])()
-        let mark = try #require(site[3].log.cluster.recovery)
-        site[2].state.withLock {
+      prepare: { agents in
+        agents.switchOff(1, 2)
+        try await recover(on: agents[3])()
+        let mark = try #require(agents[3].log.cluster.recovery)
+        agents[2].state.withLock {
           $0.isOn = true
           $0.file.departed = NodeFile.DepartureRecord(lostIn: mark)
         }
         let rejoin = LocalRejoin(force: false, timeoutSeconds: 20)
-        return { try await RejoinOperation(site[2]) { _ in }.rejoin(rejoin) }
+        return { try await RejoinOperation(agents[2]) { _ in }.rejoin(rejoin) }
       }),
   ]
 
   static let rollouts = [
-    ActLaws(description: "a setting is rolled out", workers: 1) { site in
+    ActLaws(description: "a setting is rolled out", workers: 1) { agents in
       let plan = RolloutPlan(changing: [Setting(FakeNode.flag, "200")])
       let request = RolloutRequest(.begin(plan, isDryRun: false))
-      return { try await RolloutOperation(site[1]).run(request, actor: "root") }
+      return { try await RolloutOperation(agents[1]).run(request, actor: "root") }
     }
   ]
 
@@ -163,9 +163,9 @@ import Testing
 
   @Test("A leave can be cancelled while it waits for its handover")
   func cancelledHandover() async throws {
-    let site = FakeAgents(servers: 3)
-    site.switchOff(1, 2)
-    let node = site[3]
+    let agents = FakeAgents(servers: 3)
+    agents.switchOff(1, 2)
+    let node = agents[3]
     let leave = LocalLeave(local: false, timeoutSeconds: 1e9)
     try await withThrowingTaskGroup(of: Void.self) { tasks in
       tasks.addTask {
@@ -184,20 +184,20 @@ import Testing
 
   @Test("A server hands over its images although its leave began without a leader")
   func handoverAfterElection() async throws {
-    let site = FakeAgents(servers: 3)
-    Self.giveOnlyImage(to: site[3])
-    site.log.absent.replace(by: [site[1].id, site[2].id])
+    let agents = FakeAgents(servers: 3)
+    Self.giveOnlyImage(to: agents[3])
+    agents.log.absent.replace(by: [agents[1].id, agents[2].id])
     let leave = LocalLeave(local: false, timeoutSeconds: 10)
-    let leaving = LeaveOperation(site[3]) { line in
+    let leaving = LeaveOperation(agents[3]) { line in
       // The leader comes back just as the request is sent.
-      if line.progress == LeaveMessages.asking.progress { site.log.absent.replace(by: []) }
+      if line.progress == LeaveMessages.asking.progress { agents.log.absent.replace(by: []) }
     }
     let error = await #expect(throws: APIError.self) { try await leaving.leave(leave, actor: "") }
     #expect(error?.code == .noLeader)
-    #expect(site.log.cluster.activeCount == 3)
+    #expect(agents.log.cluster.activeCount == 3)
 
-    site.log.absent.replace(by: [])
+    agents.log.absent.replace(by: [])
     try await leaving.leave(leave, actor: "")
-    #expect(Self.keepsImage(site))
+    #expect(Self.keepsImage(agents))
   }
 }

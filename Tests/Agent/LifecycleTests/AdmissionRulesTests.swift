@@ -6,19 +6,19 @@ import Testing
 @testable import Lifecycle
 
 @Suite("The rules of admission") struct AdmissionRulesTests {
-  private let site = FakeAgents(servers: 3)
+  private let agents = FakeAgents(servers: 3)
 
   /// Returns the rules for a request with a valid invitation, which `change` can spoil.
   private func rules(
     for machine: FakeNode? = nil, as role: NodeRole = .controlPlane,
-    _ change: (inout JoinRequest, inout AdmissionRules.Observed) -> Void = { _, _ in }
+    _ change: (inout JoinRequest, inout AdmissionRules.Observations) -> Void = { _, _ in }
   ) throws -> AdmissionRules {
-    let machine = machine ?? site.newcomer
-    var request = machine.joinRequest(as: role, token: site.invite())
-    var observed = AdmissionRules.Observed(now: site.calls.wall)
+    let machine = machine ?? agents.newcomer
+    var request = machine.joinRequest(as: role, token: agents.invite())
+    var observed = AdmissionRules.Observations(now: agents.calls.wall)
     change(&request, &observed)
     return AdmissionRules(
-      candidate: try Candidate(request, key: machine.state.value.key), cluster: site.log.cluster,
+      candidate: try Candidate(request, key: machine.state.value.key), cluster: agents.log.cluster,
       observed: observed)
   }
 
@@ -61,8 +61,8 @@ import Testing
 
   @Test("A member may repeat its join, but its copy may not")
   func copy() throws {
-    #expect(refusal(try rules(for: site[2]) { request, _ in request.token = "spent" }) == nil)
-    let copy = try rules(for: site[2]) { _, observed in observed.hasOriginalElsewhere = true }
+    #expect(refusal(try rules(for: agents[2]) { request, _ in request.token = "spent" }) == nil)
+    let copy = try rules(for: agents[2]) { _, observed in observed.hasOriginalElsewhere = true }
     #expect(refusal(copy) == "identity-taken")
   }
 

@@ -18,7 +18,9 @@ import Testing
   @Test("A schedule has a time, a number and an absolute folder")
   func parsing() throws {
     let schedule = try BackupSchedule(parsing: "every 6h,keep 12,  to /mnt/a, b")
-    #expect(schedule.seconds == 21_600 && schedule.kept == 12 && schedule.folder == "/mnt/a, b")
+    #expect(
+      schedule.interval == .seconds(21_600) && schedule.kept == 12
+        && schedule.directory == "/mnt/a, b")
     for text in [
       "", "every 6h, to /b", "every 0, keep 1, to /b", "every 1h, keep 0, to /b",
       "every 1h, keep 1, to b", "every 1h, keep 99999999999999999999, to /b",
@@ -30,38 +32,40 @@ import Testing
   @Test("A backup is due after its interval, in a new folder, and when the clock went back")
   func due() throws {
     var schedule = try BackupSchedule(parsing: "every 10s, keep 1, to /b")
-    let ledger = BackupLedger(scheduled: 5000, folder: "/b")
+    let ledger = BackupLedger(scheduled: 5000, directory: "/b")
     let times = [4999, 5000, 14_999, 15_000].map { Timestamp(milliseconds: $0) }
     let answers = times.map { ledger.timeUntilDue(schedule, at: $0) == nil }
     #expect(answers == [true, false, false, true])
-    schedule.folder = "/c"
+    schedule.directory = "/c"
     #expect(ledger.timeUntilDue(schedule, at: times[1]) == nil)
   }
 
   @Test("Only old backups of the same node and cluster are deleted, and never the new one")
   func pruning() {
-    func folder(_ time: Int64, _ cluster: String = "c1", _ node: String = "n1") -> BackupDirectory {
+    func directory(_ time: Int64, _ cluster: String = "c1", _ node: String = "n1")
+      -> BackupDirectory
+    {
       BackupDirectory("/", cluster: cluster, node: node, at: Timestamp(milliseconds: time))
     }
-    func name(_ folder: BackupDirectory) -> String { String(folder.newPath.dropFirst()) }
-    let own = [1, 2, 3, 4].map { name(folder($0)) }
+    func name(_ directory: BackupDirectory) -> String { String(directory.newPath.dropFirst()) }
+    let own = [1, 2, 3, 4].map { name(directory($0)) }
     let interrupted = own[1] + ".00.partial"
-    let others = [name(folder(0, "c0")), name(folder(0, "c1", "n1-a")), own[0] + ".kept"]
+    let others = [name(directory(0, "c0")), name(directory(0, "c1", "n1-a")), own[0] + ".kept"]
     let all = others + own.reversed() + [interrupted]
-    #expect(folder(4).obsolete(among: all, keeping: 2) == [own[0], own[1], interrupted])
-    #expect(folder(1).obsolete(among: all, keeping: 2) == [own[1], own[2]])
+    #expect(directory(4).obsolete(among: all, keeping: 2) == [own[0], own[1], interrupted])
+    #expect(directory(1).obsolete(among: all, keeping: 2) == [own[1], own[2]])
   }
 
   @Test("A backup that may lack changes replaces no complete one")
   func pruningIncomplete() {
-    let folders = [true, false, false, true].enumerated().map { time, isComplete in
+    let directories = [true, false, false, true].enumerated().map { time, isComplete in
       BackupDirectory(
         "/", cluster: "c1", node: "n1", at: Timestamp(milliseconds: Int64(time)),
         isComplete: isComplete)
     }
-    let names = folders.map { String($0.newPath.dropFirst()) }
-    #expect(folders[2].obsolete(among: Array(names[...2]), keeping: 1) == [names[1]])
-    #expect(folders[3].obsolete(among: names, keeping: 2) == [names[1], names[2]])
+    let names = directories.map { String($0.newPath.dropFirst()) }
+    #expect(directories[2].obsolete(among: Array(names[...2]), keeping: 1) == [names[1]])
+    #expect(directories[3].obsolete(among: names, keeping: 2) == [names[1], names[2]])
   }
 
   @Test("An incomplete backup and a retired CA are reported until any node takes a good backup")
@@ -118,9 +122,9 @@ import Testing
 
   @Test("Only machines that do not come by themselves are told to leave the old cluster")
   func adviceOnOldMachines() throws {
-    let folder = NSTemporaryDirectory() + "/advice-" + UUID().uuidString
-    defer { try? FileManager.default.removeItem(atPath: folder) }
-    let identity = try NodeIdentity.loadOrCreate(in: folder)
+    let directory = NSTemporaryDirectory() + "/advice-" + UUID().uuidString
+    defer { try? FileManager.default.removeItem(atPath: directory) }
+    let identity = try NodeIdentity.loadOrCreate(in: directory)
     let text = """
       {"proof": {"source": "1", "index": 1, "cluster": "2", "key": "", "hashes": []}, "machines": [
         {"name": "n1", "isControlPlane": true, "address": "", "key": "\(hex(identity.keyDigest))"},

@@ -35,7 +35,7 @@ struct DatastoreSurveyTests {
     }
     for id in ids {
       survey.answers[id] = answer
-      survey.health.observations[id] = .init(ready: true, contactAge: 5)
+      survey.health.observations[id] = .init(ready: true, contactAge: .milliseconds(5))
     }
     survey.answers[Self.n1]?.members = (1...3).map {
       .init(name: "n\($0)", role: "voter", lag: 0, inContact: true)

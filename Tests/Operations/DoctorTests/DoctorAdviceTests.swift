@@ -21,10 +21,10 @@ struct DoctorAdviceTests {
     worker.provider = .unusable("provider.yaml:3: an address")
     #expect(finding("PRX-01", worker)?.fix == "systemctl restart muster")
     #expect(finding("NET-06", worker)?.finding.contains("listed by the control plane") == true)
-    worker.proxyArguments = .value(ProxyArguments(refreshInterval: 0))
+    worker.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
     #expect(finding("PRX-01", worker)?.fix?.hasSuffix("provider.yaml") == true)
     worker = DoctorTests.healthyFacts(.worker)
-    worker.proxyArguments = .value(ProxyArguments(refreshInterval: 0))
+    worker.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
     if var list = worker.worker.value?.list {
       list.servers.append(
         .init(
@@ -39,11 +39,11 @@ struct DoctorAdviceTests {
     #expect(finding("PRX-02", worker)?.level == .pass)
     // If all nodes that the worker knows have new keys, it has to join the new cluster.
     for i in worker.peers.indices {
-      worker.peers[i].problem = "the node at 127.0.15.2:25000 has another key than it had"
+      worker.peers[i].problem = .init(text: "the key is new", isWrongKey: true)
     }
     #expect(finding("NET-04", worker)?.fix?.contains("muster leave --local") == true)
     var node = DoctorTests.healthyFacts()
-    for i in 0...1 { node.peers[i].problem = "refused" }
+    for i in 0...1 { node.peers[i].problem = .init(text: "refused") }
     #expect(
       finding("NET-04", node)?.fix
         == "timeout 3 bash -c '</dev/tcp/127.0.15.2/25000'; "
@@ -180,7 +180,7 @@ struct DoctorAdviceTests {
   @Test("For a pinned list the finding names the servers that are gone and those that it lacks")
   func pinned() {
     var worker = DoctorTests.healthyFacts(.worker)
-    worker.proxyArguments = .value(ProxyArguments(refreshInterval: 0))
+    worker.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
     let others = ["127.0.15.8:16443", "127.0.15.9:16443"]
     worker.provider = .value(others.map { DoctorTests.address($0) })
     worker.apiservers = [(others[0], nil), (others[1], "refused")]

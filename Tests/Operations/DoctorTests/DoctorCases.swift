@@ -13,7 +13,7 @@ import Testing
 
 extension DoctorTests {
   typealias Cert = DoctorFacts.KubernetesFacts.CertificateValidity
-  private static let day: Int64 = 86_400
+  private static let day = Duration.seconds(86_400)
 
   static let cases: [DoctorCase] = files + cluster + worker + components
 
@@ -94,7 +94,8 @@ extension DoctorTests {
       $0.files.append(.init(path: "join.json", kind: .file, mode: 0o600, owner: 0, size: 1))
     },
     DoctorCase("DIR-08", .warn) {
-      $0.files.append(.init(path: "log.damaged-1", kind: .folder, mode: 0o700, owner: 0, size: 1))
+      $0.files.append(
+        .init(path: "log.damaged-1", kind: .directory, mode: 0o700, owner: 0, size: 1))
     },
     DoctorCase("DIR-08", .warn) { $0.archiveBytes = 2 << 30 },
     DoctorCase("DIR-09", .fail) { $0.optionsProblem = "cannot read agent.yaml: it is no YAML" },
@@ -189,15 +190,15 @@ extension DoctorTests {
     },
     DoctorCase("NET-03", .fail) { $0.agent = nil },
     DoctorCase("NET-03", .fail) { $0.listeners.removeFirst() },
-    DoctorCase("NET-04", .warn) { $0.peers[0].problem = "refused" },
-    DoctorCase("NET-04", .fail) { for i in 0...1 { $0.peers[i].problem = "refused" } },
-    DoctorCase("NET-05", .warn) { $0.peers[1].datastoreProblem = "another key" },
+    DoctorCase("NET-04", .warn) { $0.peers[0].problem = .init(text: "refused") },
+    DoctorCase("NET-04", .fail) { for i in 0...1 { $0.peers[i].problem = .init(text: "refused") } },
+    DoctorCase("NET-05", .warn) { $0.peers[1].datastoreProblem = .init(text: "another key") },
     DoctorCase("NET-07", .fail) { $0.peers[0].returnPathProblem = "n1 is not reachable from n2" },
     DoctorCase("NET-08", .warn) { $0.firewalls = [FirewallTests.openPorts] },
     DoctorCase("CLK-01", .fail) { $0.now = Timestamp(milliseconds: 0) },
-    DoctorCase("CLK-01", .warn) { $0.now = now.adding(seconds: -11) },
-    DoctorCase("CLK-02", .warn) { $0.peers[0].clockOffset = -1010 },
-    DoctorCase("CLK-02", .fail) { $0.peers[0].clockOffset = 9000 },
+    DoctorCase("CLK-01", .warn) { $0.now = now - .seconds(11) },
+    DoctorCase("CLK-02", .warn) { $0.peers[0].clockOffset = .milliseconds(-1010) },
+    DoctorCase("CLK-02", .fail) { $0.peers[0].clockOffset = .seconds(9) },
     DoctorCase("CLK-03", .warn) { $0.isClockSynchronized = false },
     DoctorCase("HA-01", .warn) {
       $0.agentStatus?.highAvailability = false
@@ -238,30 +239,31 @@ extension DoctorTests {
     },
     DoctorCase("HA-09", .warn) {
       var away = member(3)
-      away.maintenance = .init(index: 9, since: now.adding(seconds: -day - 1), until: nil)
+      away.maintenance = .init(index: 9, since: now - day - .seconds(1), until: nil)
       $0.state = state([member(1), member(2), away])
     },
     DoctorCase("TOK-01", .warn) { $0.state = state(tokens: [token(uses: 1, expires: nil)]) },
     DoctorCase("TOK-01", .warn) {
-      $0.state = state(tokens: [token(uses: 1, expires: now.adding(seconds: day + 1))])
+      $0.state = state(tokens: [token(uses: 1, expires: now + day + .seconds(1))])
     },
     DoctorCase("TOK-02", .warn) {
-      $0.state = state(tokens: [token(uses: 0, expires: now.adding(seconds: 60))])
+      $0.state = state(tokens: [token(uses: 0, expires: now + .seconds(60))])
     },
     DoctorCase("K8S-01", .fail) {
-      $0.kubernetes?.authorityProblem = "ca.key is of another certificate"
+      $0.kubernetes?.caProblem = "ca.key is of another certificate"
     },
     DoctorCase("K8S-01", .warn) {
-      let today = now.milliseconds / 1000
-      $0.kubernetes?.authority = .value(Cert(from: 0, until: today + 9 * day))
+
+      $0.kubernetes?.ca = .value(Cert(from: .epoch, until: now + day * 9))
     },
     DoctorCase("K8S-02", .fail) {
-      $0.kubernetes?.client = .value(Cert(from: 0, until: now.milliseconds / 1000))
+      $0.kubernetes?.client = .value(Cert(from: .epoch, until: now))
     },
     DoctorCase("K8S-02", .fail) {
-      $0.kubernetes?.client = .value(Cert(from: now.milliseconds / 1000 + 9, until: .max / 2000))
+      $0.kubernetes?.client = .value(
+        Cert(from: now + .seconds(9), until: Timestamp(seconds: .max / 2000)))
     },
-    DoctorCase("K8S-02", .fail) { $0.kubernetes?.trustsAuthority = false },
+    DoctorCase("K8S-02", .fail) { $0.kubernetes?.trustsCA = false },
     DoctorCase("K8S-03", .warn) {
       var unready = member(2)
       unready.apiserverReady = false
@@ -275,17 +277,17 @@ extension DoctorTests {
     DoctorCase("PRX-01", .fail, .worker) { $0.provider = .absent },
     DoctorCase("PRX-02", .warn, .worker) { $0.provider = .value([address("127.0.15.9:16443")]) },
     DoctorCase("PRX-02", .warn, .worker) {
-      $0.proxyArguments = .value(ProxyArguments(refreshInterval: 0))
+      $0.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
       $0.apiservers = [("127.0.15.2:16443", nil), ("127.0.15.9:16443", "refused")]
     },
     DoctorCase("PRX-02", .fail, .worker) {
-      $0.proxyArguments = .value(ProxyArguments(refreshInterval: 0))
+      $0.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
       $0.apiservers = [("127.0.15.8:16443", "refused"), ("127.0.15.9:16443", "refused")]
     },
     DoctorCase("PRX-03", .fail, .worker) {
       $0.proxyArguments = .unusable("args/apiserver-proxy:2: abc")
     },
     DoctorCase("PRX-04", .fail, .worker) { $0.worker = .absent },
-    DoctorCase("K8S-02", .warn, .worker) { $0.kubernetes?.trustsAuthority = false },
+    DoctorCase("K8S-02", .warn, .worker) { $0.kubernetes?.trustsCA = false },
   ]
 }

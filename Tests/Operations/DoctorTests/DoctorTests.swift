@@ -77,7 +77,7 @@ struct DoctorTests {
     func file(_ path: String, _ kind: DoctorFacts.File.Kind = .file, _ mode: UInt32 = 0o600) {
       facts.files.append(.init(path: path, kind: kind, mode: mode, owner: 0, size: 1))
     }
-    file("", .folder, 0o700)
+    file("", .directory, 0o700)
     for path in ["identity/node.key", "identity/node.crt", "kubeconfig", "log/data.mdb"] {
       file(path)
     }
@@ -98,8 +98,8 @@ struct DoctorTests {
     facts.listeners = [25000, 19001, 16443].map { .init(host: "127.0.15.1", port: $0, pid: 4711) }
     facts.addresses = [.ipv4(0x0a00_0001)]
     facts.kubernetes = .init(
-      authority: .value(.init(from: 0, until: 253_402_300_799)),
-      client: .value(.init(from: 0, until: 253_402_300_799)))
+      ca: .value(.init(from: .epoch, until: Timestamp(seconds: 253_402_300_799))),
+      client: .value(.init(from: .epoch, until: Timestamp(seconds: 253_402_300_799))))
     facts.agentStatus = .init(
       highAvailability: true, canLose: 1, quorumHeld: true, summary: "can lose: 1 more node",
       leader: "n1", confirmed: true,
@@ -107,7 +107,8 @@ struct DoctorTests {
     facts.peers = [2, 3].map {
       .init(
         name: "n\($0)", cluster: "127.0.15.\($0):25000", datastore: "127.0.15.\($0):19001",
-        version: Version.program, applied: 100, clockOffset: 3, clockError: 2)
+        version: Version.program, applied: 100, clockOffset: .milliseconds(3),
+        clockError: .milliseconds(2))
     }
     if role == .worker {
       facts.worker = .value(WorkerState(list()))
@@ -203,7 +204,7 @@ struct DoctorTests {
   @Test("Checks that need missing permissions are skipped, and the doctor says so")
   func withoutRights() {
     var facts = DoctorFacts(directory: "/data", user: 1000, now: Self.now)
-    facts.files = [.init(path: "", kind: .folder, mode: 0o700, owner: 0, size: 0)]
+    facts.files = [.init(path: "", kind: .directory, mode: 0o700, owner: 0, size: 0)]
     facts.accessProblem = "only uid 0 can read the data dir"
     let diagnosis = Diagnosis(facts)
     #expect(diagnosis.isGood)

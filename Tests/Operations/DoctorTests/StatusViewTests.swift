@@ -41,7 +41,7 @@ struct StatusViewTests {
     #expect(try obstacle(3, healthy: [1, 2]) == "n3 does not count now")
     for reason in [
       try obstacle(3, healthy: [1, 2, 3], hasLeader: false),
-      try obstacle(3, healthy: [1, 2, 3], basis: .local(sinceLeader: 900)),
+      try obstacle(3, healthy: [1, 2, 3], basis: .local(sinceLeader: .milliseconds(900))),
     ] {
       #expect(reason == "no leader has confirmed the state yet")
     }

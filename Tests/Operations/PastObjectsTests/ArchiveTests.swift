@@ -33,7 +33,7 @@ struct ArchiveTests {
       }
       try node.record(store)
       if random.next() % 6 == 0 { try node.addBase(of: store) }
-      if random.next() % 6 == 0 { node.writer = try ArchiveWriter(folder: node.folder) }
+      if random.next() % 6 == 0 { node.writer = try ArchiveWriter(directory: node.directory) }
     }
     let newcomer = try Recorder()
     try newcomer.addBase(of: store)
@@ -53,12 +53,12 @@ struct ArchiveTests {
   }
 
   @Test("A folder that cannot be listed is not an empty archive")
-  func unreadableFolder() throws {
+  func unreadableDirectory() throws {
     let node = try Recorder()
-    let loop = node.folder + "/loop"
+    let loop = node.directory + "/loop"
     try FileManager.default.createSymbolicLink(atPath: loop, withDestinationPath: loop)
-    #expect(throws: Failure.self) { try ArchiveReader(folder: loop) }
-    #expect(try ArchiveReader(folder: node.folder + "/missing").catalog.segments.isEmpty)
+    #expect(throws: Failure.self) { try ArchiveReader(directory: loop) }
+    #expect(try ArchiveReader(directory: node.directory + "/missing").catalog.segments.isEmpty)
   }
 
   private func withGap() throws -> (node: Recorder, peer: Recorder, Store) {

@@ -83,16 +83,16 @@ extension ArchiveReader {
   }
 }
 
-/// An archive in a folder of its own. Revision N happens at second N.
+/// An archive in a directory of its own. Revision N happens at second N.
 final class Recorder {
-  let folder = NSTemporaryDirectory() + "archive-\(UUID())"
+  let directory = NSTemporaryDirectory() + "archive-\(UUID())"
   var writer: ArchiveWriter
 
-  init() throws { writer = try ArchiveWriter(folder: folder) }
-  deinit { try? FileManager.default.removeItem(atPath: folder) }
+  init() throws { writer = try ArchiveWriter(directory: directory) }
+  deinit { try? FileManager.default.removeItem(atPath: directory) }
 
   /// What a command sees.
-  var reader: ArchiveReader { get throws { try ArchiveReader(folder: folder) } }
+  var reader: ArchiveReader { get throws { try ArchiveReader(directory: directory) } }
 
   func addBase(of store: Store) throws {
     let extent = Extent(baseAt: .init(1, store.revision), time: time(Int(store.revision)))

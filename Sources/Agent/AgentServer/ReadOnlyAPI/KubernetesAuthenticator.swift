@@ -31,7 +31,7 @@ enum KubernetesCaller: Sendable {
 
 /// Authenticates callers of the Kubernetes API.
 final class KubernetesAuthenticator: Sendable {
-  private let authority: KubernetesCA
+  private let ca: KubernetesCA
   private struct VerifiedCertificate {
     /// The end of the cached result. To verify a certificate costs more than to answer a request.
     var until: NIODeadline
@@ -42,7 +42,7 @@ final class KubernetesAuthenticator: Sendable {
   private let verified = Mutex<[[UInt8]: VerifiedCertificate]>([:])
   private static let cacheLimit = 256
 
-  init(_ authority: KubernetesCA) { self.authority = authority }
+  init(_ ca: KubernetesCA) { self.ca = ca }
 
   /// Returns the caller that sent a request; nil if it has no access.
   func caller(_ context: AgentRequestContext, node: ControlPlane) async -> KubernetesCaller? {
@@ -52,7 +52,7 @@ final class KubernetesAuthenticator: Sendable {
     let now = NIODeadline.now()
     let cached = verified.withLock { $0[der] }
     if let cached, now < cached.until { return Self.caller(holder: cached.holder, node) }
-    guard await authority.hasSigned(clientCertificate: der) else { return nil }
+    guard await ca.hasSigned(clientCertificate: der) else { return nil }
     let entry = VerifiedCertificate(
       until: now + .minutes(1), holder: KubernetesCA.nodeID(ofCertificate: der))
     verified.withLock { verified in

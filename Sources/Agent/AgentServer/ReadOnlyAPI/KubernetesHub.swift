@@ -76,11 +76,9 @@ final class KubernetesHub: Sendable {
     return state.withLock {
       $0.versions.assignVersion(
         to: statuses, isExpected: view.isExpected, at: view.index, after: clientVersion,
-        now: Self.seconds)
+        now: .now)
     }.map(view.withVersion)
   }
-
-  private static var seconds: UInt64 { UInt64(clamping: Timestamp.now.milliseconds / 1000) }
 
   private func readReplica() async -> KubernetesView {
     let (cluster, health, awaitsReport) = await node.driver.withReplica {
@@ -120,13 +118,14 @@ final class KubernetesHub: Sendable {
       await node.appliedState.applied.wait(above: index - 1, timeout: .seconds(3))
     }
     let applied = node.appliedState.appliedIndex
-    guard applied >= index, version.readinessTime <= Self.seconds + Self.clockTolerance else {
+    let latest = Timestamp.now + Self.clockTolerance
+    guard applied >= index, version.readinessTime <= UInt64(clamping: latest.seconds) else {
       throw .tooLarge(version.number, current: applied)
     }
   }
 
-  /// How far the clock of the server that assigned a version may be ahead, in seconds.
-  private static let clockTolerance: UInt64 = 3600
+  /// How far the clock of the server that assigned a version may be ahead.
+  private static let clockTolerance = Duration.seconds(3600)
 
   /// Returns the readiness that clients with that version know.
   func readiness(at version: KubernetesVersion) -> KubernetesView.NodeReadiness {

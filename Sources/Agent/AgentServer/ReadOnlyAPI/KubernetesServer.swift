@@ -23,7 +23,7 @@ struct KubernetesServer: NodeService {
     let addresses = Set([settings.address, settings.listen] + settings.extraAddresses)
     let hub = KubernetesHub(node)
     let routes = KubernetesRoutes(
-      agent: agent, hub: hub, callers: KubernetesAuthenticator(try files.authority()))
+      agent: agent, hub: hub, callers: KubernetesAuthenticator(try files.ca()))
     let http = try await HTTPServer.start(
       routes, on: .hostname(settings.listen.description, port: settings.apiserverPort),
       named: "\(settings.listen.bracketed):\(settings.apiserverPort)",

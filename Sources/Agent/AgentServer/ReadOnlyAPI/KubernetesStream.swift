@@ -1,6 +1,7 @@
 // The response to a watch, one JSON object per line: first the changes since the client's version,
 // from the log, then new changes as they happen.
 
+import Basics
 import EventHistory
 import Hummingbird
 import KubernetesAPI
@@ -17,9 +18,9 @@ struct KubernetesStream: Sendable {
   let channel: any Channel
   let caller: KubernetesCaller
 
-  /// The maximum duration in seconds, even if a client asks for more. Clients expect an end and
+  /// The maximum duration, even if a client asks for more. Clients expect an end and
   /// reconnect: kube-apiserver ends watches after half an hour to an hour.
-  private static let maxDuration: UInt64 = 3600
+  private static let maxDuration = Duration.seconds(3600)
   /// The time between bookmarks. They tell clients the latest version, and reveal dead connections.
   private static let bookmarkInterval: Duration = .seconds(60)
 
@@ -50,9 +51,9 @@ struct KubernetesStream: Sendable {
 
   private func run(_ lines: inout WatchEventWriter) async throws {
     // A random duration keeps clients that connected together from reconnecting together.
-    let duration = Self.maxDuration / 2 + Random.number() % (Self.maxDuration / 2)
-    let end =
-      ContinuousClock.now + .seconds(Int64(min(options.timeout ?? duration, Self.maxDuration)))
+    let half = Self.maxDuration / 2
+    let duration = half + .seconds(Random.number() % UInt64(half.wholeSeconds))
+    let end = MonotonicClock.now() + min(options.timeout ?? duration, Self.maxDuration)
     try await DisconnectHandler.install(on: channel, waking: hub.updates)
     var sent: KubernetesWatchState
     var version: KubernetesVersion
@@ -72,7 +73,7 @@ struct KubernetesStream: Sendable {
     try await hub.withWatch { [sent, version] in
       var sent = sent
       var version = version
-      var lastBookmark = ContinuousClock.now
+      var lastBookmark = MonotonicClock.now()
       while !hub.isClosed, channel.isActive, !Task.isCancelled {
         let update = hub.updates.version
         let view = await hub.view()
@@ -80,7 +81,7 @@ struct KubernetesStream: Sendable {
           version = view.version
           try await lines.write(sent.changes(to: view.objects(kind), at: version.number))
         }
-        let now = ContinuousClock.now
+        let now = MonotonicClock.now()
         guard now < end else { break }
         if options.allowsBookmarks, now - lastBookmark >= Self.bookmarkInterval {
           try await lines.bookmark(version)

@@ -54,7 +54,8 @@ extension Routes {
         guard let id = CommandID(body.command) else { throw Failure.missingCommandID }
         let command: Command =
           body.enter
-          ? .enterMaintenance(.init(target: body.target, seconds: body.seconds))
+          ? .enterMaintenance(
+            .init(target: body.target, duration: body.seconds.map { .seconds($0) }))
           : .exitMaintenance(body.target)
         var appended = try await CommandSubmitter(agent).append(
           command, id: id, actor: call.actor, reason: body.reason, timeout: call.query.timeout)
@@ -178,10 +179,10 @@ extension Command {
 
 extension PolicySettings {
   /// Creates the settings that are in force.
-  /// - Parameter damping: the default for both delays, in nanoseconds.
-  init(_ policy: Policy, damping: UInt64) {
+  /// - Parameter damping: the default for both delays.
+  init(_ policy: Policy, damping: Duration) {
     self.init()
-    let defaultDelay = UInt32(clamping: damping / 1_000_000)
+    let defaultDelay = UInt32(clamping: damping.wholeMilliseconds)
     voters = UInt32(policy.voters)
     standbys = UInt32(policy.standbys)
     suspectAfterMilliseconds = policy.suspectAfter ?? defaultDelay

@@ -126,13 +126,14 @@ extension Routes {
         let answer = try await replica(at: index, verifies: verify)
         return ReplicaReply(name: member.name, answer: answer, clockAhead: 0, clockError: 0)
       }
-      let sendTime = Timestamp.now.milliseconds
+      let sendTime = Timestamp.now
       let answer = try await agent.client.call(
         route, at: NodeAddress(member), timeout: .seconds(verify ? 120 : 2))
-      let latency = (Timestamp.now.milliseconds - sendTime + 1) / 2
+      let latency = Duration.milliseconds(((Timestamp.now - sendTime).wholeMilliseconds + 1) / 2)
+      let clockAhead = answer.clock.map { Timestamp(milliseconds: $0) - sendTime - latency }
       return ReplicaReply(
-        name: member.name, answer: answer, clockAhead: answer.clock.map { $0 - sendTime - latency },
-        clockError: latency)
+        name: member.name, answer: answer,
+        clockAhead: clockAhead?.wholeMilliseconds, clockError: latency.wholeMilliseconds)
     }
     return await withTaskGroup(of: ReplicaReply.self) { group in
       for member in members {

@@ -29,9 +29,9 @@ extension Routes {
         guard cluster.runsKubernetes, let record = cluster.node(member.id)?.record else {
           throw Failure("no control-plane node runs with --kubernetes; set it there", .refused)
         }
-        let authority = try KubernetesFiles(agent.directory).authority()
+        let ca = try KubernetesFiles(agent.directory).ca()
         let addresses = try furtherAddresses(call.query[.addresses], of: member.id, cluster)
-        let text = try kind.issue(by: authority, forWorker: record, addresses: addresses, now: .now)
+        let text = try kind.issue(by: ca, forWorker: record, addresses: addresses, now: .now)
         agent.logger.info("signed the certificate \(kind.rawValue) for \(member.name)")
         return text
       },
@@ -54,13 +54,13 @@ extension Routes {
         agent.board.note(stated, from: id)
       },
       perform(API.withdraw) { await agent.acting.setAPIServer(isWithdrawn: $0.query.flag(.on)) },
-      answer(API.authority) { call in
-        let authority = try KubernetesFiles(agent.directory).authority()
-        let key = try call.member.role == .controlPlane ? authority.privateKeyPEM : nil
-        return CAAnswer(certificate: authority.certificatePEM, key: key)
+      answer(API.ca) { call in
+        let ca = try KubernetesFiles(agent.directory).ca()
+        let key = try call.member.role == .controlPlane ? ca.privateKeyPEM : nil
+        return CAAnswer(certificate: ca.certificatePEM, key: key)
       },
       // The change is finished also if the caller goes away.
-      perform(API.adoptAuthority) { _ in
+      perform(API.adoptCA) { _ in
         try await uncancelled { try await CARotator(agent).adoptRotation() }
       },
     ]
@@ -111,8 +111,8 @@ extension Routes {
           }
           try await supervisor.change(change, report: report)
         }),
-      progress(API.rotateAuthority) {
-        try await CARotator(agent).rotateAuthority($0, actor: $1, report: $2)
+      progress(API.rotateCA) {
+        try await CARotator(agent).rotate($0, actor: $1, report: $2)
       },
     ]
   }

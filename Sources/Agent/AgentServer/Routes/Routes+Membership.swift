@@ -23,7 +23,7 @@ extension Routes {
           throw error
         }
       },
-      answer(API.standing) { call in
+      answer(API.membershipState) { call in
         if let other = call.query[.ofKey] {
           try call.check(.member)
           return try await MemberQueries(agent).membershipStatus(of: other)
@@ -80,7 +80,7 @@ extension Routes {
         try await RejoinOperation(agent.acting, report: report).rejoin(body)
       },
       answer(API.acceptLoss) { _ in try await RecoveryQueries(agent).acceptLoss() },
-      answer(API.holdings) { try await RecoveryQueries(agent).holdings(for: $0.key) },
+      answer(API.holdings) { try await RecoveryQueries(agent).inventory(for: $0.key) },
       perform(API.promise) {
         try await RecoverOperation(agent.acting).promise($0.query.number(.incarnation) ?? 0)
       },

@@ -2,6 +2,7 @@
 // change nothing except who may read the page.
 
 import AgentAPI
+import Basics
 import Certificates
 import EventHistory
 import HTTPTypes
@@ -42,8 +43,8 @@ extension Routes {
         }
         return PageLink(
           url: "https://\(agent.settings.clusterAddress)/ui/?key=\(secret)",
-          seconds: Int(PageAccess.linkLifetime / 1_000_000_000),
-          sessionSeconds: Int(PageAccess.sessionLifetime / 1_000_000_000),
+          seconds: Int(PageAccess.linkLifetime.wholeSeconds),
+          sessionSeconds: Int(PageAccess.sessionLifetime.wholeSeconds),
           certificate: hex(agent.identity.certificateFingerprint))
       },
     ]
@@ -78,7 +79,7 @@ extension Routes {
     var response = PageResponse.redirect()
     if isOpen {
       response.headers[.setCookie] =
-        "\(cookie)=\(session); Path=/ui/; Max-Age=\(PageAccess.sessionLifetime / 1_000_000_000)"
+        "\(cookie)=\(session); Path=/ui/; Max-Age=\(PageAccess.sessionLifetime.wholeSeconds)"
         + "; HttpOnly; Secure; SameSite=Strict"
     } else {
       try call.check(.reader)

@@ -183,8 +183,8 @@ extension Routes {
   private func clusterView(_ node: ControlPlane, consistent: Bool, _ query: Query) async throws
     -> ClusterView
   {
-    let patience: Duration = consistent ? query.timeout : .milliseconds(250)
-    let view = await ClusterView.current(on: node, timeout: patience)
+    let viewTimeout: Duration = consistent ? query.timeout : .milliseconds(250)
+    let view = await ClusterView.current(on: node, timeout: viewTimeout)
     guard !consistent || view.basis == .confirmed else {
       throw APIError.timedOut(
         "no leader confirmed that this is the latest state; without --consistent this "
@@ -274,8 +274,8 @@ extension HealthFacts {
 extension HealthFacts.ReplicaFacts {
   init(_ answer: ReplicasAnswer.ReplicaReport) {
     self.init(name: answer.name, applied: answer.answer?.applied, problem: answer.problem)
-    clockAhead = answer.clockAhead
-    clockError = answer.clockError ?? 0
+    clockAhead = answer.clockAhead.map { .milliseconds($0) }
+    clockError = .milliseconds(answer.clockError ?? 0)
     logUsage = answer.answer?.fill
     diskFree = answer.answer?.diskFree
   }

@@ -54,7 +54,7 @@ struct PageStream: Sendable {
   }
 
   /// Tells the page how current its data is.
-  private struct Pulse: Encodable {
+  private struct Heartbeat: Encodable {
     var cluster: String
     /// The name of this node.
     var name: String
@@ -98,13 +98,13 @@ struct PageStream: Sendable {
     var last = after
     var archived: ArchivePosition?
     var datastore = DatastoreCondition()
-    var due = ContinuousClock.now
+    var due = MonotonicClock.now()
     // The response has begun, so a refusal can only end the stream.
     while !Task.isCancelled, isCurrent, (try? await checkPermission()) != nil {
       // Each event causes a pulse, but not a question to all other nodes.
-      if ContinuousClock.now >= due {
+      if MonotonicClock.now() >= due {
         datastore = await DatastoreQueries(agent).datastoreCondition(node)
-        due = ContinuousClock.now + .seconds(1)
+        due = MonotonicClock.now() + .seconds(1)
       }
       try await send("event: pulse\ndata: \(try await pulse(datastore))\n\n", to: &writer)
       let history = EventHistory(LogSource(node.log, applied: node.appliedState.appliedIndex))
@@ -144,11 +144,11 @@ struct PageStream: Sendable {
     let leaderlessTime = node.appliedState.timeWithoutLeader
     return String(
       decoding: try JSON.encode(
-        Pulse(
+        Heartbeat(
           cluster: agent.file.cluster, name: agent.settings.name,
           applied: node.appliedState.appliedIndex,
           leader: leader.map(directory.name),
-          silent: Int64(clamping: leaderlessTime.nanoseconds / 1_000_000), present: present)),
+          silent: leaderlessTime.wholeMilliseconds, present: present)),
       as: UTF8.self)
   }
 

@@ -62,7 +62,7 @@ package struct Admission: Sendable {
 
   /// Observes what the rules need to know.
   private func rules(for candidate: Candidate, in cluster: Cluster) async -> AdmissionRules {
-    var observed = AdmissionRules.Observed(now: node.clock.wall)
+    var observed = AdmissionRules.Observations(now: node.clock.wall)
     observed.runsKubernetes = node.settings.kubernetes != nil
     // A member that has moved does not answer at its old address, so silence is no refusal.
     if let known = cluster.activeNode(key: candidate.record.key)?.record,

@@ -18,10 +18,10 @@ enum AdmissionMessages {
       "cannot join: the \(kind) address is wrong: \(reason)", code: .addressInvalid, .refused)
   }
 
-  static func clocksDiffer(bySeconds seconds: UInt64) -> APIError {
+  static func clocksDiffer(by offset: Duration) -> APIError {
     APIError(
-      "cannot join: the clocks of the two machines differ by \(seconds) s, more than an hour; set "
-        + "them right first", code: .clock, .refused)
+      "cannot join: the clocks of the two machines differ by \(offset.wholeSeconds) s, more than "
+        + "an hour; set them right first", code: .clock, .refused)
   }
 
   static func networksOverlap(_ overlap: String) -> APIError {

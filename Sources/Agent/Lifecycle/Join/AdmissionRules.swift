@@ -9,7 +9,7 @@ import Membership
 /// addresses.
 struct AdmissionRules {
   /// What the server has found out, apart from its log.
-  struct Observed {
+  struct Observations {
     var now: Timestamp
     /// Whether muster runs Kubernetes on this server.
     var runsKubernetes = false
@@ -27,11 +27,11 @@ struct AdmissionRules {
     case demandPrograms
   }
 
-  private static let largestClockOffset: UInt64 = 3_600_000
+  private static let largestClockOffset = Duration.seconds(3600)
 
   let candidate: Candidate
   let cluster: Cluster
-  let observed: Observed
+  let observed: Observations
 
   private var request: JoinRequest { candidate.request }
   private var record: NodeRecord { candidate.record }
@@ -61,9 +61,10 @@ struct AdmissionRules {
   // MARK: The rules
 
   private func requireCloseClock() throws {
-    let (offset, overflows) = request.clock.subtractingReportingOverflow(observed.now.milliseconds)
-    guard overflows || offset.magnitude > Self.largestClockOffset else { return }
-    throw AdmissionMessages.clocksDiffer(bySeconds: offset.magnitude / 1000)
+    let offset = Timestamp(milliseconds: request.clock) - observed.now
+    let distance = offset.magnitude
+    guard distance > Self.largestClockOffset else { return }
+    throw AdmissionMessages.clocksDiffer(by: distance)
   }
 
   private func requireInvitation() throws {

@@ -24,7 +24,7 @@ package protocol JoinAccess: ActingNode {
   /// Waits until this node knows the release of the Kubernetes that it has.
   func waitForOwnPrograms() async
   /// Checks this machine, and fetches the programs that the answer to a dry run offers.
-  /// - Returns: their folder; nil if this node keeps its own.
+  /// - Returns: their directory; nil if this node keeps its own.
   func preparePrograms(
     for answer: JoinAnswer, _ connection: JoinString, as role: NodeRole, isDryRun: Bool,
     report: @escaping ProgressHandler

@@ -136,8 +136,8 @@ enum JoinMessages {
     ProgressLine(progress: "no answer yet (\(reason)), asking again")
   }
 
-  static func clocksDiffer(byMilliseconds offset: Int64) -> ProgressLine {
-    .warning("the clocks differ by \(offset) ms")
+  static func clocksDiffer(by offset: Duration) -> ProgressLine {
+    .warning("the clocks differ by \(offset.wholeMilliseconds) ms")
   }
 
   static func copying(percent: UInt64? = nil) -> ProgressLine {

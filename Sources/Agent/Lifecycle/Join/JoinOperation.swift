@@ -30,7 +30,7 @@ package struct JoinOperation: Sendable {
   func carryOut(_ typed: LocalJoin) async throws {
     let connection = try JoinString(parsing: typed.connection)
     let join = try JoinRules.normalised(typed, ownName: node.name)
-    let time = node.countdown(seconds: join.timeoutSeconds)
+    let time = node.countdown(Duration(requested: join.timeoutSeconds))
     if node.file.joinedBy != connection.digest {
       report(JoinMessages.contacting(connection))
       try await waitForSameJoin(connection, within: time)
@@ -69,7 +69,7 @@ package struct JoinOperation: Sendable {
 
   /// Throws if this machine would lose something by the join, or could not finish it.
   private func requireFree(toJoin connection: JoinString, isForced: Bool) async throws {
-    switch node.standing {
+    switch node.phase {
     case .starting: throw APIError.agentIsStarting
     case .departed(let departure): throw APIError.departed(departure)
     case .worker(let worker):
@@ -121,8 +121,8 @@ package struct JoinOperation: Sendable {
   private func switchCluster(_ intent: JoinIntent, _ answer: JoinAnswer, within time: Countdown)
     async throws
   {
-    let offset = answer.clock - node.clock.wall.milliseconds
-    if abs(offset) > 1000 { report(JoinMessages.clocksDiffer(byMilliseconds: offset)) }
+    let offset = Timestamp(milliseconds: answer.clock) - node.clock.wall
+    if offset.magnitude > .seconds(1) { report(JoinMessages.clocksDiffer(by: offset)) }
     try await node.apply(.join(intent, answer), report: report)
     try await waitForLog(answer, timeout: time.remaining)
     try await waitForHooks()
@@ -199,7 +199,7 @@ package struct JoinOperation: Sendable {
 
   private func servesAsMember() throws -> Bool {
     let isSettled = node.changes.current == nil
-    switch node.standing {
+    switch node.phase {
     case .starting: return false
     case .worker: return isSettled
     case .controlPlane(let replica):

@@ -24,7 +24,7 @@ struct JoinRequester {
   /// - Parameter timeout: Neither `--wait` nor the download of programs uses it up.
   func request(timeout: Duration) async throws -> Grant {
     await node.waitForOwnPrograms()
-    let wait = node.countdown(seconds: join.waitSeconds ?? 0)
+    let wait = node.countdown(Duration(requested: join.waitSeconds ?? 0))
     let checks = node.countdown(wait.remaining + timeout)
     let certificate = try await verifyServer(within: wait)
 

@@ -6,7 +6,7 @@ package import Schema
 /// What a server needs to take a node out, or to end its Kubernetes.
 package protocol DepartureAccess: ActingNode {
   /// Whether this node has the key of a Kubernetes CA.
-  var hasAuthorityKey: Bool { get }
+  var hasCAKey: Bool { get }
 
   /// Cordons a Node and evicts its pods. Returns nil if this server cannot drain.
   func drain(_ name: String, within limit: Duration) async -> DepartureDrain?
@@ -33,7 +33,7 @@ package struct DepartureDrain: Sendable {
 package protocol LeaveAccess: DepartureAccess {
   /// Whether the pods of the old cluster have all ended, with their network.
   var hasRemovedPods: Bool { get }
-  /// Whether this node has a folder for volumes.
+  /// Whether this node has a directory for volumes.
   var hasVolumes: Bool { get }
 
   /// Has this worker fetch the programs of a server, and returns those that are still missing.

@@ -61,7 +61,7 @@ enum LeaveMessages {
       + "muster status")
   static let givingUp = ProgressLine(
     progress: "give up the cluster: archive the log, make a new identity")
-  static let archivingAuthority = ProgressLine(
+  static let archivingCA = ProgressLine(
     progress: "archive the Kubernetes CA: this may be the last copy of its key")
 
   static func withoutConsent(_ name: String) -> ProgressLine {
@@ -107,12 +107,12 @@ enum LeaveMessages {
       + "restart --all kube-apiserver"
   }
 
-  static func authorityArchived(in folder: String) -> String {
-    "The old log, the objects and the Kubernetes CA with its key are in \(folder). Delete ca.key "
+  static func caArchived(in path: String) -> String {
+    "The old log, the objects and the Kubernetes CA with its key are in \(path). Delete ca.key "
       + "there if the old cluster goes on: it still signs certificates."
   }
 
-  static func heldAuthorityKey(_ name: String) -> String {
+  static func heldCAKey(_ name: String) -> String {
     "\(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept "
       + "copies, which still sign certificates. Renew bundle/, and replace the CA: muster "
       + "kubernetes rotate-ca. For a Kubernetes that muster does not run, follow its own manual."

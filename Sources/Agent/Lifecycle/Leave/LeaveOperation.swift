@@ -50,13 +50,15 @@ package struct LeaveOperation: Sendable {
     switch way {
     case .reset: return try await reset(actor: actor)
     case .ask:
-      if !isControlPlane { try await fetchOwnControlPlane(seconds: leave.timeoutSeconds / 2) }
-      try await askLeader(&intent, actor: actor, seconds: leave.timeoutSeconds)
+      if !isControlPlane {
+        try await fetchOwnControlPlane(timeout: Duration(requested: leave.timeoutSeconds / 2))
+      }
+      try await askLeader(&intent, actor: actor, timeout: Duration(requested: leave.timeoutSeconds))
     case .finish(let wasLostInRecovery):
-      if wasLostInRecovery { intent.keepsAuthority = isControlPlane }
+      if wasLostInRecovery { intent.keepsCA = isControlPlane }
     case .walkAway:
       report(LeaveMessages.withoutConsent(node.name))
-      intent.keepsAuthority = isControlPlane
+      intent.keepsCA = isControlPlane
     }
     intent.departed = true
     try node.intents.save(intent)
@@ -78,8 +80,8 @@ package struct LeaveOperation: Sendable {
 
   // MARK: Before the request
 
-  private func situation() async -> LeaveRules.Situation {
-    switch node.standing {
+  private func situation() async -> LeaveRules.NodeState {
+    switch node.phase {
     case .starting: return .starting
     case .departed(let departure): return .departed(departure)
     case .worker: return .member
@@ -97,7 +99,7 @@ package struct LeaveOperation: Sendable {
     let cluster = await replica.cluster()
     try LeaveRules.requireOtherAPIServer(than: id, in: cluster, to: "leave")
     guard let member = cluster.node(id) else { return }
-    let time = node.countdown(seconds: leave.timeoutSeconds / 2)
+    let time = node.countdown(Duration(requested: leave.timeoutSeconds / 2))
     do {
       try await Handover(node, replica).require(of: member, within: time, report: report)
     } catch let error as APIError where error.code == .noLeader {
@@ -107,8 +109,8 @@ package struct LeaveOperation: Sendable {
 
   /// A worker runs a Kubernetes of its own afterwards, and only a member gets the programs for that
   /// from the servers. It leaves without them, too, and then turns to their source.
-  private func fetchOwnControlPlane(seconds: Double) async throws {
-    let time = node.countdown(seconds: seconds)
+  private func fetchOwnControlPlane(timeout: Duration) async throws {
+    let time = node.countdown(timeout)
     var reported: [String] = []
     while !time.hasEnded, !node.isStopping {
       if node.changes.isCancelled { throw APIError.cancelled }
@@ -126,11 +128,12 @@ package struct LeaveOperation: Sendable {
   // MARK: The request
 
   /// Returns only if this node has departed.
-  private func askLeader(_ intent: inout LeaveIntent, actor: String, seconds: Double) async throws {
+  private func askLeader(_ intent: inout LeaveIntent, actor: String, timeout: Duration) async throws
+  {
     guard let id = CommandID(intent.command), let ownID = node.file.nodeID else {
       throw LeaveMessages.damagedIntent(at: node.settings.dataDirectory.leaveIntent)
     }
-    let time = node.countdown(seconds: seconds)
+    let time = node.countdown(timeout)
     intent.limit = time.stored
     try node.intents.save(intent)
     report(LeaveMessages.asking)
@@ -163,7 +166,7 @@ package struct LeaveOperation: Sendable {
   }
 
   private func submit(_ request: Request, within time: Countdown) async throws -> RequestOutcome {
-    switch node.standing {
+    switch node.phase {
     case .starting: throw APIError.agentIsStarting
     case .departed(let departure): throw APIError.departed(departure)
     case .worker(let worker): return try await submit(request, through: worker, within: time)
@@ -194,17 +197,17 @@ package struct LeaveOperation: Sendable {
   // MARK: After the departure
 
   private func giveUpCluster(_ intent: LeaveIntent, before: JSONValue?) async throws {
-    let heldKey = node.file.role == .controlPlane && node.hasAuthorityKey
-    var credentials = heldKey ? [LeaveMessages.heldAuthorityKey(node.name)] : []
+    let heldKey = node.file.role == .controlPlane && node.hasCAKey
+    var credentials = heldKey ? [LeaveMessages.heldCAKey(node.name)] : []
     let workloads =
       node.settings.kubernetes == nil
       ? LeaveMessages.foreignWorkloads(on: node.name)
       : LeaveMessages.ownPods(haveEnded: node.hasRemovedPods)
     report(LeaveMessages.givingUp)
-    if intent.keepsAuthority == true { report(LeaveMessages.archivingAuthority) }
+    if intent.keepsCA == true { report(LeaveMessages.archivingCA) }
     let change = NodeChange.leave(intent, node.file, node.settings, before: before)
-    if let archive = try await node.apply(change, report: { _ in }), intent.keepsAuthority == true {
-      credentials = [LeaveMessages.authorityArchived(in: archive)]
+    if let archive = try await node.apply(change, report: { _ in }), intent.keepsCA == true {
+      credentials = [LeaveMessages.caArchived(in: archive)]
     }
     report(LeaveMessages.hasLeft([workloads] + credentials))
     try await node.waitForLeaveHooks(report: report)
@@ -213,7 +216,7 @@ package struct LeaveOperation: Sendable {
   private func reset(actor: String) async throws {
     try await node.requireNoDatastoreClients(to: "reset")
     let intent = LeaveIntent(
-      cluster: node.file.cluster, departed: true, actor: actor, keepsAuthority: true,
+      cluster: node.file.cluster, departed: true, actor: actor, keepsCA: true,
       change: .newCluster)
     try node.intents.save(intent)
     let change = NodeChange.leave(intent, node.file, node.settings, notifiesHooks: false)

@@ -7,7 +7,7 @@ import Schema
 /// leader, in `Cluster.decide`.
 enum LeaveRules {
   /// What the node is when the command arrives.
-  enum Situation {
+  enum NodeState {
     case starting
     /// The only member of its cluster.
     case alone
@@ -15,7 +15,7 @@ enum LeaveRules {
     case departed(NodeFile.DepartureRecord)
   }
 
-  enum Way: Equatable {
+  enum Method: Equatable {
     /// Gives up a cluster that has no other member.
     case reset
     /// Asks the leader.
@@ -27,8 +27,8 @@ enum LeaveRules {
   }
 
   /// - Parameter isAccepted: whether an earlier command has learned of the departure.
-  static func way(for leave: LocalLeave, of name: String, in situation: Situation, isAccepted: Bool)
-    throws -> Way
+  static func way(for leave: LocalLeave, of name: String, in situation: NodeState, isAccepted: Bool)
+    throws -> Method
   {
     let isReset = leave.reset == true
     switch situation {

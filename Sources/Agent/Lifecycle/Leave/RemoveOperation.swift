@@ -24,7 +24,7 @@ package struct RemoveOperation: Sendable {
       let left = try await Handover(node, replica).salvage(
         of: member, within: removal.force ? timeout / 3 : .zero)
       notes += left.map { [LeaveMessages.lostAtRemoval($0)] } ?? []
-      notes += Self.remains(of: member, in: cluster, hasAuthorityKey: node.hasAuthorityKey)
+      notes += Self.remains(of: member, in: cluster, hasCAKey: node.hasCAKey)
     }
     let request = Request(
       id: id, command: .removeNode(.init(target: removal.target, force: removal.force)),
@@ -39,14 +39,14 @@ package struct RemoveOperation: Sendable {
   }
 
   /// Returns what a removed member can still do.
-  static func remains(of member: Member, in cluster: Cluster, hasAuthorityKey: Bool) -> [String] {
+  static func remains(of member: Member, in cluster: Cluster, hasCAKey: Bool) -> [String] {
     var notes = [
       member.record.kubernetes == nil
         ? LeaveMessages.foreignWorkloads(on: member.name)
         : LeaveMessages.removedNode(agentEndsContainers: cluster.setup.programs != nil)
     ]
-    if member.isControlPlane, hasAuthorityKey {
-      notes.append(LeaveMessages.heldAuthorityKey(member.name))
+    if member.isControlPlane, hasCAKey {
+      notes.append(LeaveMessages.heldCAKey(member.name))
     }
     if let certificate = member.certificate(.kubelet) {
       notes.append(

@@ -66,17 +66,17 @@ package struct RecoverOperation: Sendable {
   }
 
   private func ask(_ member: Member) async throws -> RecoveryPlan.Response {
-    var holdings: NodeInventory
+    var inventory: NodeInventory
     do {
-      holdings = try await node.call(API.holdings, at: member, timeout: Self.surveyTimeout) {
-        try await node.holdings()
+      inventory = try await node.call(API.holdings, at: member, timeout: Self.surveyTimeout) {
+        try await node.inventory()
       }
     } catch  where member.id != node.file.nodeID {
       return RecoveryRules.response(of: member, failingWith: error)
     }
-    guard member.isControlPlane else { return RecoveryRules.response(ofWorker: holdings) }
-    holdings.events = try holdings.events.filter { try !node.hasEvent($0) }
-    return .holds(holdings)
+    guard member.isControlPlane else { return RecoveryRules.response(ofWorker: inventory) }
+    inventory.events = try inventory.events.filter { try !node.hasEvent($0) }
+    return .holds(inventory)
   }
 
   // MARK: The new incarnation
@@ -103,8 +103,8 @@ package struct RecoverOperation: Sendable {
     let hasObjects = plan.rows.contains { $0.name == node.name && $0.revision != nil }
     let log = RecoveredLog(endingWith: envelope, after: tail, hasObjects: hasObjects)
     do { try await node.apply(.recovery(log)) { _ in } } catch  where !node.hasEnded {
-      guard let lack = node.lackOfRoom() else { throw error }
-      throw RecoveryMessages.notRecovered(error, lackOfRoom: lack)
+      guard let spaceProblem = node.spaceProblem() else { throw error }
+      throw RecoveryMessages.notRecovered(error, spaceProblem: spaceProblem)
     }
     return event
   }

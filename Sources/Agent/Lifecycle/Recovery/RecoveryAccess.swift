@@ -10,11 +10,11 @@ package protocol RecoveryAccess: JoinAccess {
   /// been turned away.
   func tail() async throws -> Cluster
   /// Returns what this node has.
-  func holdings() async throws -> NodeInventory
+  func inventory() async throws -> NodeInventory
   /// Returns whether this node's log has that very event.
   func hasEvent(_ event: NodeInventory.HeldEvent) throws -> Bool
   /// Returns the last revision of this node's objects; nil if it has none that can be read.
   func lastRevision() async -> UInt64?
   /// Returns a sentence if the disk has less room than a copy of the log needs.
-  func lackOfRoom() -> String?
+  func spaceProblem() -> String?
 }

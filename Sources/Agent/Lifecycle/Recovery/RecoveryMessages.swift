@@ -30,9 +30,9 @@ enum RecoveryMessages {
     return ruledOut("\(member.name) does not agree: \(reason)")
   }
 
-  static func notRecovered(_ error: any Error, lackOfRoom: String) -> APIError {
+  static func notRecovered(_ error: any Error, spaceProblem: String) -> APIError {
     var described = APIError(describing: error)
-    described.error += ". Nothing was recovered: \(lackOfRoom)"
+    described.error += ". Nothing was recovered: \(spaceProblem)"
     return described
   }
 
@@ -102,11 +102,11 @@ enum RecoveryMessages {
     ProgressLine(progress: "the cluster goes on without \(loss)")
   }
 
-  static func archiving(in folder: String) -> ProgressLine {
-    ProgressLine(progress: "keep the old log and objects in \(folder)")
+  static func archiving(in directory: String) -> ProgressLine {
+    ProgressLine(progress: "keep the old log and objects in \(directory)")
   }
 
-  static func archived(in folder: String) -> ProgressLine {
-    ProgressLine(output: "What only this node had is in \(folder)")
+  static func archived(in directory: String) -> ProgressLine {
+    ProgressLine(output: "What only this node had is in \(directory)")
   }
 }

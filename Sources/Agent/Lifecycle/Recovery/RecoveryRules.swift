@@ -33,11 +33,11 @@ enum RecoveryRules {
   }
 
   /// A worker has no log, and no incarnation of its own may make the next one overflow.
-  static func response(ofWorker holdings: NodeInventory) -> RecoveryPlan.Response {
-    guard holdings.incarnation < 1 << 32 else { return .silent }
-    var holdings = holdings
-    holdings.events = []
-    return .holds(holdings)
+  static func response(ofWorker inventory: NodeInventory) -> RecoveryPlan.Response {
+    guard inventory.incarnation < 1 << 32 else { return .silent }
+    var inventory = inventory
+    inventory.events = []
+    return .holds(inventory)
   }
 
   /// Returns the followers that do not count again yet.

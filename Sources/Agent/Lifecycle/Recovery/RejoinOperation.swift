@@ -60,7 +60,7 @@ package struct RejoinOperation: Sendable {
     throw RecoveryMessages.noInvitation(for: node.name, problems, isTurnedAway: isTurnedAway)
   }
 
-  /// Makes this node a cluster of its own, and returns the folder with its old log and objects.
+  /// Makes this node a cluster of its own, and returns the directory with its old log and objects.
   private func giveUp(_ known: Cluster) async throws -> String? {
     let file = node.file
     let loss = RecoveryGuide.rejoinLoss(
@@ -69,7 +69,7 @@ package struct RejoinOperation: Sendable {
     let runsApart = file.departed == nil
     // A side that recovered separately may have replaced the CA.
     let intent = LeaveIntent(
-      cluster: file.cluster, departed: true, keepsAuthority: runsApart && known.rotation != nil,
+      cluster: file.cluster, departed: true, keepsCA: runsApart && known.rotation != nil,
       change: .rejoin)
     try node.intents.save(intent)
     report(RecoveryMessages.archiving(in: node.settings.dataDirectory.retiredData))

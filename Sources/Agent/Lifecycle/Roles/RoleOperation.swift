@@ -43,7 +43,7 @@ package struct RoleOperation: Sendable {
     let member = try cluster.activeMember(typed.target)
     let change = Change(
       member: member, role: role, id: id, actor: actor, reason: typed.reason, replica: replica,
-      time: node.countdown(seconds: typed.timeoutSeconds))
+      time: node.countdown(Duration(requested: typed.timeoutSeconds)))
     let plan = try RoleRules.plan(
       making: member, role, in: cluster, runsKubernetesHere: node.settings.kubernetes != nil)
 
@@ -114,10 +114,10 @@ package struct RoleOperation: Sendable {
 
   /// Tries for three seconds, since the node may be restarting.
   private func firstAnswer(of member: Member) async throws -> RoleAnswer {
-    let patience = node.countdown(.seconds(3))
+    let retryTime = node.countdown(.seconds(3))
     while true {
       do { return try await roleAnswer(of: member) } catch {
-        guard error.exitStatus.mayPass, !patience.hasEnded else {
+        guard error.exitStatus.mayPass, !retryTime.hasEnded else {
           throw RoleMessages.noAnswer(from: member, error)
         }
         try await node.pause(.milliseconds(200))

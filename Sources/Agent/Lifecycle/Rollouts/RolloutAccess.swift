@@ -4,8 +4,8 @@ package import Membership
 
 /// What a server needs to begin, steer and follow a rollout.
 package protocol RolloutAccess: ActingNode {
-  /// Returns the folder of the Kubernetes that runs here; nil if there is none.
-  func programFolder() async -> String?
+  /// Returns the directory of the Kubernetes that runs here; nil if there is none.
+  func programDirectory() async -> String?
   /// Appends an event. It outlasts a change of the leader.
   func append(_ event: SetupEvent, actor: String, reason: String) async throws
   /// Returns the refusal of a request that a control-plane node is too old for; nil if none is.

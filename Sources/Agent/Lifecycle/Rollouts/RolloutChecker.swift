@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Controllers
 import Membership
 import Platform
 import Schema
@@ -54,7 +55,7 @@ struct RolloutChecker {
     let route = API.checkRollout(plan).with(.withFiles, withFiles)
     let fetches = plan.programs != nil || !plan.tarballs.isEmpty
     // Each connection from before the node lost its power fails once, and at once.
-    let patience = node.countdown(.seconds(2))
+    let retryTime = node.countdown(.seconds(2))
     while true {
       do {
         let timeout = fetches ? Self.fetchTimeout : Self.checkTimeout
@@ -63,7 +64,7 @@ struct RolloutChecker {
         }
         return .success(release)
       } catch {
-        guard error.exitStatus == .unreachable, !patience.hasEnded,
+        guard error.exitStatus == .unreachable, !retryTime.hasEnded,
           await node.clock.sleep(.milliseconds(100))
         else { return .failure(APIError(describing: error)) }
       }
@@ -76,9 +77,9 @@ extension RolloutAccess {
   @discardableResult
   func confirmedCluster(to action: String) async throws -> Cluster {
     let replica = try replica(to: action)
-    let patience = countdown(.seconds(4))
+    let retryTime = countdown(.seconds(4))
     while await !replica.confirm(within: .seconds(1)) {
-      if patience.hasEnded { throw RolloutMessages.noLeader(to: action) }
+      if retryTime.hasEnded { throw RolloutMessages.noLeader(to: action) }
       try await pause(.milliseconds(50))
     }
     return await replica.cluster()

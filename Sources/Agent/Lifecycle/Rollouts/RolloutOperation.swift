@@ -13,17 +13,17 @@ package struct RolloutOperation: Sendable {
     self.report = report
   }
 
-  private var checking: RolloutChecker { RolloutChecker(node: node) }
+  private var checker: RolloutChecker { RolloutChecker(node: node) }
 
   /// Carries out one of these commands.
   package func run(_ request: RolloutRequest, actor: String) async throws {
     let replica = try node.replica(to: "change all nodes")
     let before = try await node.confirmedCluster(to: "change all nodes")
-    var following = RolloutWatcher(node, replica, report: report)
+    var watcher = RolloutWatcher(node, replica, report: report)
     try await addingAdvice {
       switch request.action {
       case .check(let plan):
-        _ = try await checking.check(await withFolder(plan), withFiles: false)
+        _ = try await checker.check(await withDirectory(plan), withFiles: false)
         return
       case .begin(let typed, let isDryRun):
         guard let plan = try await effective(typed, in: before.setup) else {
@@ -31,18 +31,18 @@ package struct RolloutOperation: Sendable {
         }
         guard !isDryRun else { return try await describe(plan) }
         try await begin(plan, actor: actor, reason: request.reason)
-        try await following.follow(isStopWanted: false)
+        try await watcher.follow(isStopWanted: false)
         try await awaitPods(of: typed, after: before.setup, actor: actor, on: replica)
       case .rotateSecretsKey:
         try await beginWithSecrets(actor: actor, reason: request.reason)
-        try await following.follow(isStopWanted: false)
-      case .follow: try await following.follow(isStopWanted: false)
+        try await watcher.follow(isStopWanted: false)
+      case .follow: try await watcher.follow(isStopWanted: false)
       case .resume:
         try await steer(request, actor: actor)
-        try await following.follow(isStopWanted: false)
+        try await watcher.follow(isStopWanted: false)
       case .pause, .abort:
         try await steer(request, actor: actor)
-        try await following.follow(isStopWanted: true)
+        try await watcher.follow(isStopWanted: true)
       }
       if let address = await replica.cluster().sharedAPIAddress, address != before.sharedAPIAddress
       {
@@ -62,7 +62,7 @@ package struct RolloutOperation: Sendable {
       RolloutPlan(changing: [Setting(SettingKey.nextSecretsKey, key)])
     }
     // No key is made for a change that is refused.
-    _ = try await checking.check(firstStage(with: "none"), withFiles: false)
+    _ = try await checker.check(firstStage(with: "none"), withFiles: false)
     try await begin(firstStage(with: node.storeNewSecretsKey()), actor: actor, reason: reason)
   }
 
@@ -72,30 +72,30 @@ package struct RolloutOperation: Sendable {
   private func effective(_ typed: RolloutPlan, in setup: KubernetesSetup) async throws
     -> RolloutPlan?
   {
-    if typed.task == .upgrade { return await withFolder(typed) }
+    if typed.task == .upgrade { return await withDirectory(typed) }
     guard typed.task == .set else { return typed }
     let (plan, defaults) = try RolloutRules.effective(typed.withIngress(in: setup), in: setup)
     for change in defaults { report(RolloutMessages.firstValue(change)) }
     return plan.changes.isEmpty ? nil : plan
   }
 
-  /// A release like `1.35` stands for the folder of that name beside the one in use.
-  private func withFolder(_ typed: RolloutPlan) async -> RolloutPlan {
-    guard typed.programs == nil, !typed.folder.hasPrefix("/") else { return typed }
-    let parent = await node.programFolder().map(FileSystem.parent) ?? "/opt/kubernetes"
+  /// A release like `1.35` stands for the directory of that name beside the one in use.
+  private func withDirectory(_ typed: RolloutPlan) async -> RolloutPlan {
+    guard typed.programs == nil, !typed.directory.hasPrefix("/") else { return typed }
+    let parent = await node.programDirectory().map(FileSystem.parent) ?? "/opt/kubernetes"
     var plan = typed
-    plan.folder = "\(parent)/\(typed.folder)"
+    plan.directory = "\(parent)/\(typed.directory)"
     return plan
   }
 
   private func describe(_ plan: RolloutPlan) async throws {
-    let notes = try await checking.check(plan, withFiles: false)
+    let notes = try await checker.check(plan, withFiles: false)
     let cluster = try await node.confirmedCluster(to: "change all nodes")
     report(RolloutMessages.dryRun(of: plan, in: cluster, notes: notes))
   }
 
   private func begin(_ plan: RolloutPlan, actor: String, reason: String) async throws {
-    for note in try await checking.check(plan, withFiles: true) {
+    for note in try await checker.check(plan, withFiles: true) {
       report(ProgressLine(progress: note))
     }
     try await node.append(.rolloutBegun(plan), actor: actor, reason: reason)
@@ -112,8 +112,8 @@ package struct RolloutOperation: Sendable {
     guard !keys.isEmpty else { throw RolloutMessages.podsFail(why) }
     let way = RolloutPlan(changing: keys.map { Setting($0, earlier[$0]) })
     try await node.append(.rolloutBegun(way), actor: actor, reason: "the new pods failed")
-    var following = RolloutWatcher(node, replica) { _ in }
-    try await following.follow(isStopWanted: false)
+    var watcher = RolloutWatcher(node, replica) { _ in }
+    try await watcher.follow(isStopWanted: false)
     throw RolloutMessages.takenBack(keys, since: why)
   }
 

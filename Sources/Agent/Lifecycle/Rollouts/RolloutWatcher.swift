@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import Platform
 import Projections
@@ -17,7 +18,7 @@ struct RolloutWatcher {
   private var introduced: Set<UInt64> = []
   /// What was said at each position.
   private var said: [UInt64: Set<String>] = [:]
-  private var lastNews = Duration.zero
+  private var lastNews = Instant.zero
 
   init(_ node: any RolloutAccess, _ replica: any ReplicaAccess, report: @escaping ProgressHandler) {
     self.node = node
@@ -29,7 +30,7 @@ struct RolloutWatcher {
   mutating func follow(isStopWanted: Bool) async throws {
     // Otherwise the previous rollout might be taken for this one.
     try await node.confirmedCluster(to: "follow the rollout, which goes on")
-    lastNews = node.clock.time
+    lastNews = node.clock.now
     while !Task.isCancelled, replica.isRunning {
       let index = replica.appliedIndex
       let (cluster, health) = await replica.observed()
@@ -40,7 +41,7 @@ struct RolloutWatcher {
       } else if !cluster.setup.continuesWithSecrets {
         return report(
           try RolloutMessages.conclusion(of: rollout, view.sentence, isStopWanted: isStopWanted))
-      } else if node.clock.time - lastNews > Self.nextStageTimeout {
+      } else if node.clock.now - lastNews > Self.nextStageTimeout {
         throw RolloutMessages.keyNotInUse(after: view.sentence)
       }
       await replica.waitForEvent(after: index, timeout: .seconds(2))
@@ -50,7 +51,7 @@ struct RolloutWatcher {
 
   private mutating func describe(_ rollout: Rollout, _ view: RolloutView, in cluster: Cluster) async
   {
-    let isSlow = node.clock.time - lastNews > Self.silentWait
+    let isSlow = node.clock.now - lastNews > Self.silentWait
     if introduced.insert(rollout.index).inserted { say(rollout.plan.purpose, about: rollout) }
     say(view.progress, about: rollout)
     guard isSlow else { return }
@@ -63,7 +64,7 @@ struct RolloutWatcher {
 
   private mutating func say(_ text: String?, about rollout: Rollout) {
     guard let text, said[rollout.positionIndex, default: []].insert(text).inserted else { return }
-    lastNews = node.clock.time
+    lastNews = node.clock.now
     report(ProgressLine(progress: text))
   }
 }

@@ -17,7 +17,7 @@ package protocol ActingNode: Sendable {
   /// The digest of this node's key.
   var key: Digest? { get }
   /// What this node is at this moment.
-  var standing: Standing { get }
+  var phase: NodePhase { get }
   /// Whether the agent is about to end.
   var isStopping: Bool { get }
   /// The departure that a verified member has reported during a join or a leave.
@@ -40,13 +40,13 @@ package protocol ActingNode: Sendable {
   /// Throws if the old log could not be archived.
   func requireRoomToArchive() throws
   /// Changes this node.
-  /// - Returns: the folder in `archive/` with the old log; nil if there was nothing to keep.
+  /// - Returns: the directory in `archive/` with the old log; nil if there was nothing to keep.
   @discardableResult
   func apply(_ change: NodeChange, report: @escaping ProgressHandler) async throws -> String?
 }
 
 /// What a node is in its cluster.
-package enum Standing: Sendable {
+package enum NodePhase: Sendable {
   case starting
   case controlPlane(any ReplicaAccess)
   case worker(any WorkerLink)
@@ -59,7 +59,7 @@ extension ActingNode {
 
   /// Nil unless this node runs as a control-plane node.
   var runningReplica: (any ReplicaAccess)? {
-    if case .controlPlane(let replica) = standing { replica } else { nil }
+    if case .controlPlane(let replica) = phase { replica } else { nil }
   }
 
   /// Whether the command was cancelled, or the agent stops.

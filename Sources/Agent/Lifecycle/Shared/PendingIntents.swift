@@ -104,15 +104,19 @@ package struct PendingIntents: Sendable {
   package func resume(_ kind: PendingIntent) async throws -> Bool {
     switch kind {
     case .join:
-      guard let intent = try node.intents.load(JoinIntent.self), let seconds = intent.limit?.left
+      guard let intent = try node.intents.load(JoinIntent.self),
+        let timeout = intent.limit?.remaining
       else { return false }
       node.logger.info("resuming a join that was interrupted")
-      try await repeatJoin(intent, seconds: seconds)
+      try await repeatJoin(intent, timeout: timeout)
     case .leave:
-      guard let seconds = try node.intents.load(LeaveIntent.self)?.limit?.left else { return false }
+      guard let timeout = try node.intents.load(LeaveIntent.self)?.limit?.remaining else {
+        return false
+      }
       node.logger.info("resuming a leave that was interrupted")
       try await LeaveOperation(node, report: log).leave(
-        LocalLeave(local: false, force: true, timeoutSeconds: seconds), actor: node.name)
+        LocalLeave(local: false, force: true, timeoutSeconds: timeout / .seconds(1)),
+        actor: node.name)
     }
     return true
   }
@@ -123,7 +127,7 @@ package struct PendingIntents: Sendable {
     case .join:
       guard let intent = try node.intents.load(JoinIntent.self) else { return }
       node.logger.notice("the cluster has admitted this node: switching to it")
-      try await repeatJoin(intent, seconds: 60)
+      try await repeatJoin(intent, timeout: .seconds(60))
     case .leave:
       node.logger.notice("this node has left its cluster and forms one of its own")
       try await LeaveOperation(node, report: log).finishAccepted()
@@ -151,15 +155,17 @@ package struct PendingIntents: Sendable {
         route, to: address, certificate: intent.certificate, timeout: .seconds(3))
     }
     // Without a leader, a server does not know whether this node was admitted.
-    guard await get(API.ready) != nil, let answer = await get(API.standing) else { return nil }
+    guard await get(API.ready) != nil, let answer = await get(API.membershipState) else {
+      return nil
+    }
     return try JSON.decode(SelfAnswer.self, answer).standing == .member
   }
 
   private func hasDeparted() async throws -> Bool? {
-    switch node.standing {
+    switch node.phase {
     case .starting: return nil
     case .departed: return true
-    case .worker(let worker): return try await worker.ownStanding().standing == .departed
+    case .worker(let worker): return try await worker.ownMembership().standing == .departed
     case .controlPlane(let replica):
       guard let id = node.file.nodeID, await replica.confirm(within: .seconds(1)) else {
         return nil
@@ -170,10 +176,11 @@ package struct PendingIntents: Sendable {
     }
   }
 
-  private func repeatJoin(_ intent: JoinIntent, seconds: Double) async throws {
+  private func repeatJoin(_ intent: JoinIntent, timeout: Duration) async throws {
     var join = LocalJoin(
       connection: intent.connection, worker: intent.worker, dryRun: false,
-      replaces: intent.replaces, name: intent.name, force: true, timeoutSeconds: seconds)
+      replaces: intent.replaces, name: intent.name, force: true,
+      timeoutSeconds: timeout / .seconds(1))
     join.arbiter = intent.arbiter
     try await JoinOperation(node, report: log).join(join)
   }

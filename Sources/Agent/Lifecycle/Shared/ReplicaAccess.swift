@@ -38,7 +38,7 @@ package protocol WorkerLink: Sendable {
   /// Asks the leader, through any control-plane node.
   func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome
   /// Asks any control-plane node what this worker is in the cluster.
-  func ownStanding() async throws -> SelfAnswer
+  func ownMembership() async throws -> SelfAnswer
 }
 
 extension RequestOutcome {

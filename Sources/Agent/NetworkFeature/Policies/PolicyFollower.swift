@@ -29,8 +29,8 @@ struct PolicyFollower: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     // After a failure it asks for all, so that the next node answers at once.
     let known = exchange(&version, with: "")
-    let demand = await components.networkDemand
-    guard demand.ranges != nil, demand.hasPolicies else {
+    let requirements = await components.networkRequirements
+    guard requirements.ranges != nil, requirements.hasPolicies else {
       policy.replace(by: nil)
       return pass.skip()
     }

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 import Logging
 import Membership
@@ -32,7 +33,7 @@ struct PolicyKeeper: Keeper {
     var pods: [String: LocalPod] = [:]
     /// Empty once the table is gone; nil if that is not known.
     var table: String?
-    var nextCheck = Duration.zero
+    var nextCheck = Instant.zero
     /// The checks in a row that the table has failed.
     var failedChecks = 0
   }
@@ -47,10 +48,10 @@ struct PolicyKeeper: Keeper {
   func stop() async { await requests.stop() }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let demand = await components.networkDemand
-    guard let ranges = demand.ranges, demand.hasPolicies else {
+    let requirements = await components.networkRequirements
+    guard let ranges = requirements.ranges, requirements.hasPolicies else {
       // While the settings are not known, the rules stay.
-      if demand.isWanted != nil { try await removeRules() }
+      if requirements.isWanted != nil { try await removeRules() }
       return pass.skip()
     }
     for pod in try await enforce(policy.value, in: ranges.whole, pass) { correct(pod, pass.logger) }
@@ -105,13 +106,13 @@ struct PolicyKeeper: Keeper {
     let noted = Result {
       if try firewall.hasPolicies != true { try firewall.note(hasPolicies: true) }
     }
-    if table == state.table, pass.clock.time >= state.nextCheck {
+    if table == state.table, pass.clock.now >= state.nextCheck {
       do { try await check(pass) } catch {
         // A table that cannot be read may be gone.
         try await firewall.load(table)
         throw error
       }
-      state.nextCheck = pass.clock.time + Self.checkInterval
+      state.nextCheck = pass.clock.now + Self.checkInterval
     }
     if table != state.table {
       state.table = nil

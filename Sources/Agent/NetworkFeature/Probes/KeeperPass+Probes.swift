@@ -4,7 +4,7 @@ import Projections
 
 extension KeeperPass {
   /// A small board takes minutes to start Kubernetes.
-  private static let probePatience = Duration.seconds(300)
+  private static let probeGracePeriod = Duration.seconds(300)
 
   /// Reports the lasting failures of a probe, and whether its outcome is still open.
   /// - Parameter isWaiting: whether something could not be tried yet.
@@ -15,6 +15,6 @@ extension KeeperPass {
       id, of: node,
       text: "for five minutes, muster could not find out whether pods work on \(node)",
       fix: "on \(node): muster doctor")
-    suspect(alert, patience: Self.probePatience)
+    suspect(alert, gracePeriod: Self.probeGracePeriod)
   }
 }

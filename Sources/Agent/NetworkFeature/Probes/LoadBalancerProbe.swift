@@ -16,11 +16,11 @@ struct LoadBalancerProbe: Sendable {
   private static let share = 4
 
   /// Tries some entrances. One that fails is the first of the next call.
-  mutating func attempt(_ entrances: [LoadBalancerPort]) async -> ProbeOutcome {
+  mutating func attempt(_ targets: [LoadBalancerPort]) async -> ProbeOutcome {
     var outcome = ProbeOutcome.skipped
-    for _ in 0..<min(Self.share, entrances.count) {
-      turn %= entrances.count
-      outcome = await visit(entrances[turn])
+    for _ in 0..<min(Self.share, targets.count) {
+      turn %= targets.count
+      outcome = await visit(targets[turn])
       if case .failed = outcome { return outcome }
       turn += 1
       // Silence takes seconds, and the other steps wait meanwhile.
@@ -29,17 +29,17 @@ struct LoadBalancerProbe: Sendable {
     return outcome
   }
 
-  private func visit(_ entrance: LoadBalancerPort) async -> ProbeOutcome {
-    guard let failure = await failure(at: entrance.host, entrance.port) else { return .passed }
+  private func visit(_ target: LoadBalancerPort) async -> ProbeOutcome {
+    guard let failure = await failure(at: target.host, target.port) else { return .passed }
     // The pod sees the visitor's address, which a NetworkPolicy may keep out on purpose.
-    if entrance.keepsSource, failure.message == SystemProbeSender.silence.message {
+    if target.keepsSource, SystemProbeSender.isSilence(failure) {
       return .skipped
     }
-    guard await self.failure(at: entrance.clusterHost, entrance.port) == nil else {
+    guard await self.failure(at: target.clusterHost, target.port) == nil else {
       return .skipped
     }
-    let address = "\(entrance.host.bracketed):\(entrance.port)"
-    let reason = "\(failure) at \(address), for \(entrance.service)"
+    let address = "\(target.host.bracketed):\(target.port)"
+    let reason = "\(failure) at \(address), for \(target.service)"
     return .failed(FailedProbe(.visitor, from: name).alert(reason))
   }
 

@@ -1,6 +1,7 @@
 import Basics
 import KubernetesClient
 import KubernetesObjects
+import LoadBalancerRules
 import Membership
 import NodeKit
 import NodeOptions
@@ -55,7 +56,7 @@ struct LocalLoadBalancers: Sendable {
 
   /// Returns none until the first list has arrived.
   /// - Throws: why the list is not followed.
-  func entrances() throws -> [LoadBalancerPort] {
+  func loadBalancerPorts() throws -> [LoadBalancerPort] {
     cache.subscribe(changes, to: [query.erased])
     if let failure = cache.failure(of: [query.erased]) { throw failure }
     guard let services = cache.current[query]?.filter(\.isBalanced), !services.isEmpty else {

@@ -38,7 +38,7 @@ struct MemberProbe: Keeper {
     }
     let chosen = turns.choose(among: others, failing: ledger.failingNodes)
     for (subject, outcome) in await outcomes(with: chosen, in: cluster) {
-      ledger.note(outcome, of: subject, at: pass.clock.time)
+      ledger.note(outcome, of: subject, at: pass.clock.now)
     }
     for alert in ledger.alerts { pass.report(alert) }
     if others.isEmpty { pass.skip() }

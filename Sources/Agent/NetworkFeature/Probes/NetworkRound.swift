@@ -10,7 +10,7 @@ import Projections
 struct NetworkRound: Sendable {
   let name: String
   let network: ProbedNetwork
-  let demand: ProbeTargets
+  let probeTargets: ProbeTargets
   let pod: any ProbeSender
   let machine: any ProbeSender
   /// Returns the name of a node if its probes should answer.
@@ -37,14 +37,14 @@ struct NetworkRound: Sendable {
   private func outcome(of step: ProbeStep) async -> ProbeOutcome {
     var place = ""
     do throws(Failure) {
-      switch (step, demand.dns, demand.service) {
+      switch (step, probeTargets.dns, probeTargets.service) {
       case (.outside, _, _):
         place = family
         let outside = ProbeNamespaces.outsideAddress(isIPv6: network.isIPv6)
         try await pod.knock(at: outside, port: ProbeNamespaces.outsidePort)
       case (.dns, .ready(let server), _) where server.isIPv6 == network.isIPv6:
         place = " at \(server)"
-        try await pod.resolve(at: server, domain: demand.domain)
+        try await pod.resolve(at: server, domain: probeTargets.domain)
       case (.service, _, .ready(let service)) where service.isIPv6 == network.isIPv6:
         place = " at \(service.bracketed):443"
         try await pod.knock(at: service, port: 443)

@@ -20,13 +20,13 @@ struct PodNetworkProbe: Keeper {
   let machine: any ProbeSender
   var ownPods: OwnPodsProbe
   let balancers: LocalLoadBalancers
-  var visitor: LoadBalancerProbe
+  var loadBalancerProbe: LoadBalancerProbe
   var state = State()
 
   /// A search for the size takes some seconds, and a path does not change often.
   private static let searchInterval = Duration.seconds(30)
   /// A watch that has failed takes some time to come back.
-  private static let listPatience = Duration.seconds(60)
+  private static let listGracePeriod = Duration.seconds(60)
 
   /// What lasts from one pass to the next.
   struct State {
@@ -34,7 +34,7 @@ struct PodNetworkProbe: Keeper {
     var turns = ProbeRotation(share: 2)
     var tunnel = TunnelAttempt()
     var ports = ProbePorts()
-    var nextSearch = Duration.zero
+    var nextSearch = Instant.zero
     /// Whether the last pass has asked for a repair of the whole network.
     var wantsRepair = false
   }
@@ -52,16 +52,16 @@ struct PodNetworkProbe: Keeper {
   }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
-    let demand = await components.probeDemand
-    var isWaiting = demand?.hasNetwork == true
+    let probeTargets = await components.probeTargets
+    var isWaiting = probeTargets?.hasNetwork == true
     state.wantsRepair = false
     defer {
       pass.report(state.ledger, as: condition, isWaiting: isWaiting)
-      if demand == nil { pass.skip() }
+      if probeTargets == nil { pass.skip() }
       pass.again(after: state.ledger.pause(isWaiting: isWaiting))
     }
     let networks = shared.networks.value
-    guard let demand, isWaiting, let first = networks.first else { return closePorts() }
+    guard let probeTargets, isWaiting, let first = networks.first else { return closePorts() }
     do { try await state.ports.keepOpen(hasIPv6: networks.contains(where: \.isIPv6)) } catch {
       closePorts()
       askForRepair()
@@ -71,31 +71,31 @@ struct PodNetworkProbe: Keeper {
     let peers = state.turns.choose(among: first.order, failing: state.ledger.failingNodes)
     for network in networks {
       let round = NetworkRound(
-        name: pass.node, network: network, demand: demand, pod: pod, machine: machine,
+        name: pass.node, network: network, probeTargets: probeTargets, pod: pod, machine: machine,
         nameIfExpected: calls.nameIfExpected)
       let findings = await play(round, with: peers)
       // The second family always takes the tunnel.
       if network.isIPv6 == first.isIPv6,
-        let decision = state.tunnel.decide(findings, at: clock.time)
+        let decision = state.tunnel.decide(findings, at: clock.now)
       {
         await carryOut(decision, as: network.own)
       }
     }
     note(try await ownPods.attempt(), of: .init(.ownPods))
-    isWaiting = demand.isNetworkStarting || state.tunnel.isOpen
-    note(await visit(demand, &pass), of: .init(.visitor))
+    isWaiting = probeTargets.isNetworkStarting || state.tunnel.isOpen
+    note(await visit(probeTargets, &pass), of: .init(.visitor))
   }
 
-  private mutating func visit(_ demand: ProbeTargets, _ pass: inout KeeperPass) async
+  private mutating func visit(_ probeTargets: ProbeTargets, _ pass: inout KeeperPass) async
     -> ProbeOutcome
   {
     // Without an API server or kube-proxy, their own reports say why no Service answers.
-    guard case .ready = demand.service else { return .skipped }
+    guard case .ready = probeTargets.service else { return .skipped }
     do {
-      return await visitor.attempt(try balancers.entrances())
+      return await loadBalancerProbe.attempt(try balancers.loadBalancerPorts())
     } catch {
       let reason = "the LoadBalancers are not known: \(error)"
-      pass.suspect(alert(about: reason, on: pass.node), patience: Self.listPatience)
+      pass.suspect(alert(about: reason, on: pass.node), gracePeriod: Self.listGracePeriod)
       return .skipped
     }
   }
@@ -108,12 +108,12 @@ struct PodNetworkProbe: Keeper {
   }
 
   private mutating func note(_ outcome: ProbeOutcome, of subject: ProbeLedger.Subject) {
-    if state.ledger.note(outcome, of: subject, at: clock.time) { askForRepair() }
+    if state.ledger.note(outcome, of: subject, at: clock.now) { askForRepair() }
   }
 
   private mutating func askForRepair() {
     state.wantsRepair = true
-    shared.orders.withLock { $0.repair = true }
+    shared.probeRequests.withLock { $0.repair = true }
   }
 
   private mutating func play(_ round: NetworkRound, with peers: Set<NodeID>) async
@@ -134,9 +134,9 @@ struct PodNetworkProbe: Keeper {
         findings.tunnelPasses = findings.tunnelPasses || isReached
       }
       let attempts = state.ledger.streaks[subject]?.attempts ?? 0
-      if outcome.failedStep == .fullSize, attempts > 1, clock.time >= state.nextSearch {
+      if outcome.failedStep == .fullSize, attempts > 1, clock.now >= state.nextSearch {
         await fitPackets(to: peer, round)
-        state.nextSearch = clock.time + Self.searchInterval
+        state.nextSearch = clock.now + Self.searchInterval
       }
     }
     // If this machine forwards nothing, the tunnel is no better.
@@ -152,7 +152,7 @@ struct PodNetworkProbe: Keeper {
     }
     guard let size else { return }
     logger.warning("the way to other nodes loses larger packets, so pods now send \(size) bytes")
-    shared.orders.replace(by: NetworkExchange.Orders(repair: true, mtu: size))
+    shared.probeRequests.replace(by: NetworkExchange.ProbeRequests(repair: true, mtu: size))
   }
 
   private func carryOut(_ decision: TunnelAttempt.Decision, as own: NodeRange) async {
@@ -163,7 +163,7 @@ struct PodNetworkProbe: Keeper {
     }
     do {
       try TunnelChoice(calls.directory).set(decision == .take)
-      guard let ranges = await components.networkDemand.ranges else { return }
+      guard let ranges = await components.networkRequirements.ranges else { return }
       try await calls.claim(own, in: ranges, for: components)
     } catch {
       logger.warning("the choice of the tunnel is not recorded yet: \(error)")

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Components
 import Logging
 import NodeKit
@@ -13,7 +14,7 @@ struct PodStartProbe: Keeper {
   let duty = "start a pod"
   /// A start that takes longer is reported while it goes on.
   let longestPass = Duration.seconds(15)
-  let demand: @Sendable () async -> ProbeTargets?
+  let probeTargets: @Sendable () async -> ProbeTargets?
   /// Returns the UIDs of this node's pods that have no sandbox.
   let waitingPods: @Sendable () -> Set<String>
   var endWatch: @Sendable () -> Void = {}
@@ -36,7 +37,7 @@ struct PodStartProbe: Keeper {
   func stop() async { endWatch() }
 
   mutating func pass(_ pass: inout KeeperPass) async {
-    let runtime = await demand()?.runtime
+    let runtime = await probeTargets()?.runtime
     var outcome = ProbeOutcome.skipped
     if case .ready(let starter) = runtime {
       do {
@@ -47,7 +48,7 @@ struct PodStartProbe: Keeper {
         outcome = .failed(alert(about: "\(error)", on: pass.node))
       }
     }
-    ledger.note(outcome, of: Self.subject, at: pass.clock.time)
+    ledger.note(outcome, of: Self.subject, at: pass.clock.now)
 
     let isWaiting = if case .starting = runtime { true } else { false }
     pass.report(ledger, as: condition, isWaiting: isWaiting)

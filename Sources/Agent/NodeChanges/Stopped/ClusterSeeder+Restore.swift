@@ -58,8 +58,8 @@ package struct RestoredContent {
       try objects { part in
         var part = part
         for way in Self.waysToOldNodes {
-          let isFolder = way.last == UInt8(ascii: "/")
-          part.records.removeAll { isFolder ? $0.key.starts(with: way) : $0.key == way }
+          let isDirectory = way.last == UInt8(ascii: "/")
+          part.records.removeAll { isDirectory ? $0.key.starts(with: way) : $0.key == way }
         }
         try load(part)
       }
@@ -98,7 +98,7 @@ extension ClusterSeeder {
     _ content: RestoredContent, _ settings: AgentSettings, holding lock: AgentLock, reason: String
   ) async throws -> NodeFile {
     let directory = settings.dataDirectory
-    let seeding = ClusterSeeder(restoring: content, settings, holding: lock)
+    let seeder = ClusterSeeder(restoring: content, settings, holding: lock)
     let file = NodeFile(firstNodeWith: settings)
     var reader: HistoryReader?
     if let history = content.history {
@@ -107,9 +107,9 @@ extension ClusterSeeder {
     let change = NodeChange.restore(file) {
       do {
         if let reader {
-          _ = try seeding.writeNewFiles(file, of: reader, nil, reason: reason) { _ in }
+          _ = try seeder.writeNewFiles(file, of: reader, nil, reason: reason) { _ in }
         } else {
-          try seeding.inherit(content.release)
+          try seeder.inherit(content.release)
           try InitialNodeFiles.form(
             file, settings, identity: directory.newIdentity, datastore: content.datastore)
           try content.install(in: directory)

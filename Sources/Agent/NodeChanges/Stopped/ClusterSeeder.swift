@@ -33,7 +33,7 @@ import Schema
 package struct ClusterSeeder {
   let directory: DataDirectory
   private let settings: AgentSettings
-  /// An exported file, a folder with a log, or a data directory.
+  /// An exported file, a directory with a log, or a data directory.
   private let origin: String
   /// The data directory that the history comes from; nil for other sources.
   private let deadNode: DeadNode?
@@ -59,7 +59,7 @@ package struct ClusterSeeder {
   /// Checks whether a cluster can be created there, without changing anything.
   /// - Parameters:
   ///   - given: the options of the command line.
-  ///   - origin: an exported file, a folder with a log, or a data directory.
+  ///   - origin: an exported file, a directory with a log, or a data directory.
   /// - Throws: `Failure` if an agent runs there or if the node has ever had other members beside
   ///   it.
   package init(_ given: AgentOptions, from origin: String) throws {
@@ -144,11 +144,11 @@ package struct ClusterSeeder {
     for damage in HistoryReader.exportDamages { report("warning: \(damage.text)") }
     try Self.requireComplete(history)
     report("it holds events 1 to \(history.head) of cluster \(history.source.cluster)")
-    let authority = reportTakeover(deadNode, report)
+    let ca = reportTakeover(deadNode, report)
     let file = NodeFile(firstNodeWith: settings)
     var written: (cluster: SeededCluster, machines: [Succession.FormerMember])?
     let change = NodeChange.restore(file) {
-      written = try writeNewFiles(file, of: reader, authority, reason: reason, report: report)
+      written = try writeNewFiles(file, of: reader, ca, reason: reason, report: report)
     }
     try await ChangeRunner(file).run(change, settings)
     guard var cluster = written?.cluster, let machines = written?.machines else {
@@ -176,7 +176,7 @@ package struct ClusterSeeder {
 
   /// Writes `log.new` and `identity.new` for a cluster with that first node.
   func writeNewFiles(
-    _ first: NodeFile, of reader: HistoryReader, _ authority: KubernetesCA?, reason: String,
+    _ first: NodeFile, of reader: HistoryReader, _ ca: KubernetesCA?, reason: String,
     report: (String) -> Void
   ) throws -> (SeededCluster, [Succession.FormerMember]) {
     let history = reader.history
@@ -228,18 +228,16 @@ package struct ClusterSeeder {
         if index.isMultiple(of: 100_000) { report("written: \(index) of \(history.head) events") }
       })
     if hadDatastore {
-      try InitialNodeFiles.create(
-        try restored?.datastore ?? firstDatastore(besides: reader.log, report), directory,
-        for: node,
-        founding: history.head + 1)
+      let datastore = try restored?.datastore ?? firstDatastore(besides: reader.log, report)
+      try InitialNodeFiles.create(datastore, directory, for: node, founding: history.head + 1)
     }
     let succession = try Succession(
       members, history, goingOnAs: cluster, key: key,
       signedBy: restored?.signer ?? deadNode?.identity)
     try directory.write(try JSON.encode(succession), to: Succession.path(in: directory.newIdentity))
-    if let authority { try KubernetesFiles(directory).storeInNewIdentity(authority) }
+    if let ca { try KubernetesFiles(directory).storeInNewIdentity(ca) }
     if restored == nil {
-      try takeOverSettingFiles(from: settingFolder(of: reader), needed: settingFiles, report)
+      try takeOverSettingFiles(from: settingDirectory(of: reader), needed: settingFiles, report)
     }
     report("switch to it")
     try HookLedger.startCluster(cluster.description, after: history.head, directory)
@@ -248,7 +246,7 @@ package struct ClusterSeeder {
   }
 
   /// An archived log has the files of its settings beside it.
-  private func settingFolder(of reader: HistoryReader) -> String? {
+  private func settingDirectory(of reader: HistoryReader) -> String? {
     deadNode?.directory.settingFiles ?? reader.log.map { $0.directory + "/files" }
   }
 
@@ -265,13 +263,13 @@ package struct ClusterSeeder {
   private func firstDatastore(
     besides log: EventLog?, _ report: (String) -> Void
   ) throws(Failure) -> InitialNodeFiles.FirstDatastore {
-    if let folder = log.map({ $0.directory + "/datastore" }) {
+    if let datastorePath = log.map({ $0.directory + "/datastore" }) {
       let option = deadNode?.directory.option ?? ""
       let advice =
         "Save what is intact with muster datastore export FILE\(option), and move that folder "
         + "aside. Then repeat the command, and load the file"
-      GuardedLogReader.reportDamage(of: folder, advice: advice)
-      if let old = try StoredDatastore.open(folder, in: directory, orElse: advice) {
+      GuardedLogReader.reportDamage(of: datastorePath, advice: advice)
+      if let old = try StoredDatastore.open(datastorePath, in: directory, orElse: advice) {
         report("take over the objects of Kubernetes, up to revision \(old.store.revision)")
         return .copy(of: old)
       }

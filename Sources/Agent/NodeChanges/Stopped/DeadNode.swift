@@ -35,7 +35,7 @@ struct DeadNode {
 
   /// Returns the Kubernetes CA with its key.
   /// - Throws: an error if it is missing or unusable.
-  func authority() throws -> KubernetesCA {
+  func ca() throws -> KubernetesCA {
     try KubernetesCA.load(from: directory.kubernetes)
   }
 
@@ -53,19 +53,19 @@ extension ClusterSeeder {
   /// - Returns: the old cluster's Kubernetes CA if the new one takes it over.
   func reportTakeover(_ dead: DeadNode?, _ report: (String) -> Void) -> KubernetesCA? {
     let target = directory.kubernetes
-    var authority: KubernetesCA?
+    var ca: KubernetesCA?
     var problem = "only a data dir holds it, not an exported file or a log"
     // A CA in the directory of a node that never started was put there by the operator.
     let isFromOperator =
       directory.exists(target + "/ca.crt") && !directory.exists(directory.nodeFile)
     if let dead, !isFromOperator {
       do {
-        authority = try dead.authority()
+        ca = try dead.ca()
       } catch {
         problem = "\(error)"
       }
     }
-    if authority != nil {
+    if ca != nil {
       report(
         "take over the Kubernetes CA of \(dead?.displayName ?? ""): what trusts it will trust this "
           + "cluster")
@@ -86,7 +86,7 @@ extension ClusterSeeder {
     if directory.exists(directory.nodeFile) {
       report(
         "note: this node's own cluster ends. Its log and objects"
-          + (authority == nil ? "" : ", and its Kubernetes CA with the key,")
+          + (ca == nil ? "" : ", and its Kubernetes CA with the key,")
           + " move to \(directory.retiredData)")
     }
     if dead?.identity == nil {
@@ -103,19 +103,19 @@ extension ClusterSeeder {
           + "taken over. To have \(names.count == 1 ? "it" : "them") here, before the agent "
           + "starts: cp -a \(paths.joined(separator: " ")) \(shellQuoted(directory.path))/")
     }
-    return authority
+    return ca
   }
 
   /// Copies the files of the old cluster's settings, without which its Secrets cannot be read.
   /// Each is named after its content, so none replaces another.
   /// - Parameter needed: those that the settings name now. Earlier keys are copied too.
   func takeOverSettingFiles(
-    from folder: String?, needed: Set<Basics.Digest>, _ report: (String) -> Void
+    from sourcePath: String?, needed: Set<Basics.Digest>, _ report: (String) -> Void
   ) throws(Failure) {
-    if let folder {
-      let names = try PathReader.names(in: folder).filter { Basics.Digest($0) != nil }
+    if let sourcePath {
+      let names = try PathReader.names(in: sourcePath).filter { Basics.Digest($0) != nil }
       for name in names where !directory.exists("\(directory.settingFiles)/\(name)") {
-        guard let bytes = try directory.read("\(folder)/\(name)") else { continue }
+        guard let bytes = try directory.read("\(sourcePath)/\(name)") else { continue }
         try directory.write(bytes, to: "\(directory.settingFiles)/\(name)")
       }
       if !names.isEmpty { report("take over the files of its settings, and its keys for Secrets") }

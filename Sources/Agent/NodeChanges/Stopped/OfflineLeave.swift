@@ -29,7 +29,7 @@ package enum OfflineLeave {
     }
     try LeaveIntent(
       cluster: file.cluster, departed: true,
-      actor: LocalClient.user, keepsAuthority: isControlPlane
+      actor: LocalClient.user, keepsCA: isControlPlane
     ).save(directory)
     return """
       \(file.name) leaves its cluster when its agent starts next: muster agent\(directory.option)

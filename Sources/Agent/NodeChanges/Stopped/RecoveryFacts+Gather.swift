@@ -35,7 +35,7 @@ extension RecoveryFacts {
     }
     guard facts.agent != .silent else { return facts }
     facts.readFiles(in: directory)
-    if facts.agent == .running, facts.standing == .worker {
+    if facts.agent == .running, facts.nodeState == .worker {
       facts.reachesLeader = await LocalClient(directory).hasLeader() == true
     }
     return facts
@@ -44,19 +44,19 @@ extension RecoveryFacts {
   private mutating func readFiles(in directory: DataDirectory) {
     if agent == .stopped, Self.isChanging(directory) { return log = .changing }
     if !directory.hasContent(directory.log) { log = .unusable("\(directory.log) has no log") }
-    // A file that cannot be loaded is a finding, which `standing` reports.
+    // A file that cannot be loaded is a finding, which `nodeState` reports.
     guard let file = try? NodeFile.load(directory) else {
       let isDamaged = directory.exists(directory.nodeFile)
       let reason = "\(directory.nodeFile) is \(isDamaged ? "damaged" : "missing")"
-      return standing = isDamaged || log == .intact ? .unreadable(reason) : .none
+      return nodeState = isDamaged || log == .intact ? .unreadable(reason) : .none
     }
     name = file.name
     if agent == .stopped, (try? NodeIdentity.load(from: directory.identity)) == nil {
-      standing = .unreadable("its key or certificate in \(directory.identity) cannot be read")
+      nodeState = .unreadable("its key or certificate in \(directory.identity) cannot be read")
     } else if file.role == .worker {
-      standing = file.departed.map { .departed($0.summary) } ?? .worker
+      nodeState = file.departed.map { .departed($0.summary) } ?? .worker
     } else if let departure = file.departed {
-      standing =
+      nodeState =
         departure.isByRecovery
         ? .turnedAway(keptRevision: departure.keptRevision) : .departed(departure.summary)
       revision = StoredObjects.examinedRevision(in: directory)

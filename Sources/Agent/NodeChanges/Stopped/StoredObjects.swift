@@ -10,18 +10,18 @@ package import NodeFiles
 package import Platform
 
 extension StoredDatastore {
-  /// Opens the datastore in a folder; returns nil if the node has never received one.
+  /// Opens the datastore in a directory; returns nil if the node has never received one.
   /// - Parameter advice: the end of the message if it cannot be read.
   /// - Throws: `Failure` with exit code 65.
   package static func open(
-    _ folder: String, in directory: DataDirectory, orElse advice: String
+    _ path: String, in directory: DataDirectory, orElse advice: String
   ) throws(Failure) -> StoredDatastore? {
-    guard directory.hasContent(folder) else { return nil }
+    guard directory.hasContent(path) else { return nil }
     do {
-      let stored = try StoredDatastore(directory: folder)
+      let stored = try StoredDatastore(directory: path)
       return stored.index > 0 ? stored : nil
     } catch {
-      throw Failure("cannot read the datastore in \(folder): \(error). \(advice)", .damaged)
+      throw Failure("cannot read the datastore in \(path): \(error). \(advice)", .damaged)
     }
   }
 }

@@ -37,7 +37,7 @@ extension ActingAgent: AdmissionAccess {
     let introductions =
       isControlPlane && index > 0
       ? try node.appliedState.introduction(of: record.id, key: record.key, index: index) : []
-    let authority = try KubernetesFiles(self.directory).authorityPEM()
+    let ca = try KubernetesFiles(self.directory).caPEM()
     var known = members.filter { $0.id != record.id && $0.role == .controlPlane }
     if let own = directory.member(agent.context.key ?? record.key), !known.contains(own) {
       known.append(own)
@@ -47,8 +47,8 @@ extension ActingAgent: AdmissionAccess {
       name: settings.name, endpoints: directory.endpoints,
       members: known.sorted { $0.id < $1.id }.compactMap(MemberAddress.init),
       introductions: introductions.map { hex($0.encoded()) },
-      kubernetesCA: authority?.certificate,
-      kubernetesKey: isControlPlane && index > 0 ? authority?.key : nil,
+      kubernetesCA: ca?.certificate,
+      kubernetesKey: isControlPlane && index > 0 ? ca?.key : nil,
       clock: Timestamp.now.milliseconds)
     answer.recovery = node.appliedState.recovery
     return answer

@@ -64,9 +64,9 @@ extension ActingAgent: JoinAccess {
     let role: NodeRole = intent.worker ? .worker : .controlPlane
     var settings = settings
     settings.isArbiter = intent.arbiter == true
-    if let folder = intent.programs {
-      settings.use(programs: folder)
-      settings.kubernetesRelease = try ProgramStore(directory).set(in: folder)?.release
+    if let programDirectory = intent.programs {
+      settings.use(programs: programDirectory)
+      settings.kubernetesRelease = try ProgramStore(directory).set(in: programDirectory)?.release
     }
     let endpoints = settings.endpoints(for: role)
     var request = JoinRequest(
@@ -90,6 +90,6 @@ extension ActingAgent: JoinAccess {
 
   func waitForJoinHooks(index: UInt64?, report: @escaping ProgressHandler) async throws {
     try await agent.hooks.waitForHooks(
-      .joined, index: index, standing: "this node is a member of its cluster", report: report)
+      .joined, index: index, achieved: "this node is a member of its cluster", report: report)
   }
 }

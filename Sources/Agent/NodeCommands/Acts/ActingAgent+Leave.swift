@@ -19,7 +19,7 @@ import Schema
 import SoftwareFeature
 
 extension ActingAgent: DepartureAccess {
-  var hasAuthorityKey: Bool { directory.exists(directory.kubernetes + "/ca.key") }
+  var hasCAKey: Bool { directory.exists(directory.kubernetes + "/ca.key") }
 
   func drain(_ name: String, within limit: Duration) async -> DepartureDrain? {
     guard case .controlPlane(let node) = mode, let controllers = node.kubernetes.value?.controllers
@@ -76,7 +76,7 @@ extension ActingAgent: LeaveAccess {
 
   func waitForLeaveHooks(report: @escaping ProgressHandler) async throws {
     try await agent.hooks.waitForHooks(
-      .left, index: nil, standing: "this node has left its cluster and is one of its own",
+      .left, index: nil, achieved: "this node has left its cluster and is one of its own",
       report: report)
   }
 

@@ -43,45 +43,45 @@ extension ActingAgent: RecoveryAccess {
     return await node.datastore.storedEnd()?.revision
   }
 
-  func lackOfRoom() -> String? {
+  func spaceProblem() -> String? {
     let bytes = directory.size(of: directory.log)
     guard let free = DiskSpace(at: directory.path)?.free, free < bytes else { return nil }
     return "a recovery needs up to \(bytes >> 20 + 1) MiB in \(directory.path), and only "
       + "\(free >> 20) MiB are free"
   }
 
-  func holdings() async throws -> NodeInventory {
+  func inventory() async throws -> NodeInventory {
     if case .worker(let worker) = mode {
-      var holdings = NodeInventory(incarnation: worker.endpoints.incarnation)
-      holdings.knownIndex = worker.endpoints.index
-      holdings.hasLeader = await worker.reachesLeader()
-      return holdings
+      var inventory = NodeInventory(incarnation: worker.endpoints.incarnation)
+      inventory.knownIndex = worker.endpoints.index
+      inventory.hasLeader = await worker.reachesLeader()
+      return inventory
     }
     let node = try agent.controlPlane("tell what it has")
     // The highest incarnation that this node is in, or has agreed to.
-    var holdings = NodeInventory(
+    var inventory = NodeInventory(
       incarnation: max(node.memberDirectory.incarnation, file.promisedIncarnation ?? 0))
-    holdings.hasLeader = await node.driver.confirm(timeout: .seconds(2))
-    (holdings.isStalled, holdings.knownIndex) = await node.driver.withReplica { replica in
+    inventory.hasLeader = await node.driver.confirm(timeout: .seconds(2))
+    (inventory.isStalled, inventory.knownIndex) = await node.driver.withReplica { replica in
       (replica.stalledElection.map { !$0.hasDuplicateAgent } ?? false, replica.highestKnownIndex)
     }
     let log = node.log
-    holdings.log = .init(term: log.lastTerm, index: log.lastIndex)
+    inventory.log = .init(term: log.lastTerm, index: log.lastIndex)
     let isDiskHanging = await node.driver.withReplica { $0.isDiskHanging }
-    holdings.datastore = isDiskHanging ? .broken : await node.datastore.part()
+    inventory.datastore = isDiskHanging ? .broken : await node.datastore.part()
     // The rest is dear, and counts only in a recovery.
-    guard holdings.mayServeRecovery else { return holdings }
-    if holdings.datastore?.isBroken != true, await node.cluster().datastore != nil,
+    guard inventory.mayServeRecovery else { return inventory }
+    if inventory.datastore?.isBroken != true, await node.cluster().datastore != nil,
       await !DiskTrial.passes(in: [directory.log, directory.datastore])
     {
-      holdings.datastore = .broken
+      inventory.datastore = .broken
     }
-    holdings.events = try await NIOThreadPool.singleton.runIfActive { try Self.newestEvents(log) }
+    inventory.events = try await NIOThreadPool.singleton.runIfActive { try Self.newestEvents(log) }
     if let objects = await node.datastore.storedEnd() {
-      holdings.objects = objects.log
-      holdings.revision = objects.revision
+      inventory.objects = objects.log
+      inventory.revision = objects.revision
     }
-    return holdings
+    return inventory
   }
 
   private static func newestEvents(_ log: EventLog) throws -> [NodeInventory.HeldEvent] {

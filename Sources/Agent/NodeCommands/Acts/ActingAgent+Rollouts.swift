@@ -10,7 +10,7 @@ import Platform
 import StorageFeature
 
 extension ActingAgent: RolloutAccess {
-  func programFolder() async -> String? { await agent.supervisor.value?.answer.folder }
+  func programDirectory() async -> String? { await agent.supervisor.value?.answer.folder }
 
   func append(_ event: SetupEvent, actor: String, reason: String) async throws {
     try await SettingsInstaller(agent).append(event, actor: actor, reason: reason)

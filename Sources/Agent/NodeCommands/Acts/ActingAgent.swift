@@ -21,7 +21,7 @@ struct ActingAgent: NodeOperation, ActingNode {
   var intents: any IntentStore { directory }
   var caller: any NodeCaller { client }
 
-  var standing: Standing {
+  var phase: NodePhase {
     switch mode {
     case .starting: .starting
     case .controlPlane(let node): .controlPlane(ActingReplica(node, of: agent))

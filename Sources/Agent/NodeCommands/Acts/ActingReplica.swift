@@ -55,5 +55,5 @@ struct ActingWorker: WorkerLink {
     try await worker.submit(request, timeout: timeout)
   }
 
-  func ownStanding() async throws -> SelfAnswer { try await worker.ask(API.standing) }
+  func ownMembership() async throws -> SelfAnswer { try await worker.ask(API.membershipState) }
 }

@@ -8,14 +8,14 @@ package protocol ComponentAccess: Sendable {
   var node: ComponentNode { get }
   /// Grows when the node's settings change.
   var changes: VersionSignal { get }
-  /// Grows when `probeDemand` may have changed.
+  /// Grows when `probeTargets` may have changed.
   var readiness: VersionSignal { get }
   /// Takes what the components wait for.
   var prerequisites: Prerequisites { get }
   /// What the settings ask of the pods' network.
-  var networkDemand: NetworkRequirements { get async }
+  var networkRequirements: NetworkRequirements { get async }
   /// Nil while nothing is to be tried.
-  var probeDemand: ProbeTargets? { get async }
+  var probeTargets: ProbeTargets? { get async }
   /// Nil while muster's containerd does not listen.
   var imageImporter: (any ImageImporter)? { get async }
   /// By the keys of their settings; nil while those are not known.

@@ -47,8 +47,8 @@ package protocol NodeAccess: Sendable {
   func refreshSettings() async throws -> NodeSettings
   /// Returns a file that a setting names, on a control-plane node.
   func settingFile(_ digest: Digest) async throws -> [UInt8]
-  /// Has this node run Kubernetes from a folder. That ends the keepers of `.noComponents`.
-  func beginKubernetes(from folder: String)
+  /// Has this node run Kubernetes from a directory. That ends the keepers of `.noComponents`.
+  func beginKubernetes(from programDirectory: String)
 }
 
 /// A running worker, as features use it.

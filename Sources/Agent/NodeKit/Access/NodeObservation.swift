@@ -9,6 +9,7 @@ import NodeControllers
 package import Projections
 package import Proxy
 import Transport
+import VolumeRules
 
 /// A control-plane node's one view of Kubernetes, from which status, nodes, health, the doctor, the
 /// metrics and the page are made. Its controllers keep it current.

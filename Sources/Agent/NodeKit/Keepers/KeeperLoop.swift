@@ -29,7 +29,7 @@ package struct KeeperLoop: NodeService {
   private var findings: [Condition] = []
   private var failure: Condition?
   private var logged: Set<String> = []
-  private var nextWarning = Duration.zero
+  private var nextWarning = Instant.zero
 
   package init(
     _ keeper: any Keeper, on name: @autoclosure @escaping @Sendable () -> String,
@@ -65,12 +65,12 @@ package struct KeeperLoop: NodeService {
     let signals = keeper.signals.map { ($0, $0.version) }
     var pass = KeeperPass(
       node: node, clock: clock, logger: logger, isRetry: retries.count > 0,
-      hasLastingFailure: failure?.failure(at: clock.time) != nil)
+      hasLastingFailure: failure?.failure(at: clock.now) != nil)
     let limit = keeper.longestPass
     let late = keeper.alert(
-      about: "an attempt has not ended within \(limit.components.seconds) s", on: node)
+      about: "an attempt has not ended within \(limit.wholeSeconds) s", on: node)
     board.awaitPost(
-      from: keeper.condition, else: Condition(unknown: late, since: clock.time, patience: limit))
+      from: keeper.condition, else: Condition(unknown: late, since: clock.now, gracePeriod: limit))
     do {
       try await keeper.pass(&pass)
       findings = pass.findings.map { $0.following(findings) }
@@ -93,7 +93,7 @@ package struct KeeperLoop: NodeService {
   private mutating func note(_ error: any Error) {
     let alert = keeper.alert(about: "\(error)", on: node)
     logger.debug("\(alert.text)")
-    let now = clock.time
+    let now = clock.now
     retries.note(error.exitStatus.mayPass ? .inconclusive : .error, at: now)
     failure =
       retries.hasLastingError
@@ -105,10 +105,10 @@ package struct KeeperLoop: NodeService {
     let holds = problems.isEmpty && !isSkipped
     board.post(holds ? [Condition(keeper.condition, of: node)] : problems, from: keeper.condition)
 
-    let texts = Set(problems.compactMap { $0.failure(at: clock.time)?.text })
+    let texts = Set(problems.compactMap { $0.failure(at: clock.now)?.text })
     // A text that changes with each attempt is logged once a minute.
-    guard texts != logged, texts.count != logged.count || clock.time >= nextWarning else { return }
-    nextWarning = clock.time + .seconds(60)
+    guard texts != logged, texts.count != logged.count || clock.now >= nextWarning else { return }
+    nextWarning = clock.now + .seconds(60)
     for text in texts.subtracting(logged) { logger.warning("\(text)") }
     if texts.isEmpty {
       logger.info("the condition \(keeper.condition.name) has stopped failing")

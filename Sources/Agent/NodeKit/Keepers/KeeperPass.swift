@@ -1,3 +1,4 @@
+import Basics
 package import Logging
 package import Platform
 package import Projections
@@ -20,8 +21,10 @@ package struct KeeperPass: Sendable {
   package mutating func report(_ alert: Alert) { findings.append(Condition(failing: alert)) }
 
   /// Reports a problem that counts once all passes have had it for some time.
-  package mutating func suspect(_ alert: Alert, patience: Duration = Condition.usualPatience) {
-    findings.append(Condition(unknown: alert, since: clock.time, patience: patience))
+  package mutating func suspect(
+    _ alert: Alert, gracePeriod: Duration = Condition.defaultGracePeriod
+  ) {
+    findings.append(Condition(unknown: alert, since: clock.now, gracePeriod: gracePeriod))
   }
 
   /// Says that the condition does not apply to this node now.

@@ -31,7 +31,7 @@ package final class AppliedState: Sendable {
     var directory: MemberDirectory
     var leader: NodeID?
     /// When the last known leader was lost; nil while a leader is known.
-    var leaderLost: UInt64?
+    var leaderLost: Instant?
     /// Whether any leader has been known since this agent started.
     var knewLeader = false
     var appliedIndex: UInt64 = 0
@@ -42,7 +42,7 @@ package final class AppliedState: Sendable {
     /// to be dialled at its new address before it can tell the log.
     var announcedAddresses: [UInt64: Address] = [:]
     /// The index of the endpoint list that each worker last polled with, and when.
-    var polls: [NodeID: (index: UInt64, at: UInt64)] = [:]
+    var polls: [NodeID: (index: UInt64, at: Instant)] = [:]
     var onPeers: (@Sendable ([PeerTarget]) -> Void)?
     var isClosed = false
   }
@@ -76,13 +76,13 @@ package final class AppliedState: Sendable {
     contactChanges = VersionSignal(loop: loop)
     (addressChanges, addressChangesContinuation) = AsyncStream.makeStream(
       bufferingPolicy: .bufferingNewest(256))
-    let letter = try StoredIntroductions.load(context.directory)
-    let directory = letter.directory(of: cluster, for: ownID)
+    let stored = try StoredIntroductions.load(context.directory)
+    let directory = stored.directory(of: cluster, for: ownID)
     state = Mutex(State(directory: directory, leaderLost: MonotonicClock.now()))
     hello = Hello(
       protocolVersion: Version.protocolNumber, cluster: cluster, incarnation: 1, node: ownID,
       boot: log.bootNumber, nonce: Random.number(), lastIndex: 0, appliedIndex: 0,
-      format: UInt32(Version.newestEventFormat), introductions: letter.introductions,
+      format: UInt32(Version.newestEventFormat), introductions: stored.introductions,
       datastore: context.settings.datastoreAddress)
   }
 
@@ -110,7 +110,7 @@ package final class AppliedState: Sendable {
   /// The time since a leader was last known; zero while one is.
   package var timeWithoutLeader: Duration {
     guard let since = state.withLock({ $0.leaderLost }) else { return .zero }
-    return .nanoseconds(Int64(clamping: MonotonicClock.now() - min(since, MonotonicClock.now())))
+    return MonotonicClock.now().elapsed(since: since)
   }
 
   /// Like `timeWithoutLeader`; nil if no leader has been known since this agent started.
@@ -344,7 +344,7 @@ package final class AppliedState: Sendable {
       state.polls = state.polls.filter { members.contains($0.key) }
       var out: [String: ReplicaAnswer.WorkerPoll] = [:]
       for (worker, poll) in state.polls {
-        let age = Int64(clamping: (now - min(now, poll.at)) / 1_000_000)
+        let age = now.elapsed(since: poll.at).wholeMilliseconds
         out[worker.description] = .init(index: poll.index, age: age)
       }
       return out

@@ -30,7 +30,7 @@ package struct ClusterView: Sendable {
       state: cluster, observedHealth: observedHealth,
       basis: confirmed
         ? .confirmed
-        : .local(sinceLeader: timeSinceLeader.map { Int64(clamping: $0.nanoseconds / 1_000_000) }),
+        : .local(sinceLeader: timeSinceLeader),
       suspicions: Suspicion.all(cluster, in: node.log),
       roleChanges: cluster.runsKubernetes ? node.log.roleChanges(in: cluster) : [:])
   }

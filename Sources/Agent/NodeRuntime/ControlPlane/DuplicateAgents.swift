@@ -19,22 +19,22 @@ struct DuplicateAgents: Sendable {
   private struct Pair {
     var addresses: [String]
     /// When both agents were last known to be alive; nil after another start.
-    var seen: UInt64?
-    var logged: UInt64
+    var seen: Instant?
+    var logged: Instant
   }
-  /// Nanoseconds without a sign of both agents after which a pair is dropped.
-  static let expiry: UInt64 = 60_000_000_000
-  /// Nanoseconds between log lines about the same member.
-  static let logInterval: UInt64 = 600_000_000_000
+  /// The time without a sign of both agents after which a pair is dropped.
+  static let expiry = Duration.seconds(60)
+  /// The time between log lines about the same member.
+  static let logInterval = Duration.seconds(600)
   private var pairs: [NodeID: Pair] = [:]
   /// Alerts from peers about this node, which cannot find its own duplicate.
-  private var alertsFromPeers: (alerts: [Alert], at: UInt64) = ([], 0)
+  private var alertsFromPeers: (alerts: [Alert], at: Instant) = ([], .zero)
   /// When the last four links to peers closed.
-  private var closings: [UInt64] = []
+  private var closings: [Instant] = []
 
   /// Records that both agents of a member are alive.
   /// - Returns: whether a log line is due.
-  mutating func note(_ node: NodeID, at addresses: [Address?], now: UInt64) -> Bool {
+  mutating func note(_ node: NodeID, at addresses: [Address?], now: Instant) -> Bool {
     let pair = pairs[node]
     let addressTexts = Set(addresses.compactMap { $0?.description }).sorted()
     let isDue = pair.map { now - $0.logged >= Self.logInterval } ?? true
@@ -47,21 +47,21 @@ struct DuplicateAgents: Sendable {
   /// Forgets a member's pair after another start: the restart may have ended the duplicate.
   mutating func forget(_ node: NodeID) { pairs[node]?.seen = nil }
 
-  func contains(_ node: NodeID, now: UInt64) -> Bool {
+  func contains(_ node: NodeID, now: Instant) -> Bool {
     pairs[node]?.seen.map { now - $0 < Self.expiry } ?? false
   }
 
-  mutating func noteAlerts(_ alerts: [Alert], now: UInt64) { alertsFromPeers = (alerts, now) }
+  mutating func noteAlerts(_ alerts: [Alert], now: Instant) { alertsFromPeers = (alerts, now) }
 
-  mutating func noteClosing(now: UInt64) { closings = closings.suffix(3) + [now] }
+  mutating func noteClosing(now: Instant) { closings = closings.suffix(3) + [now] }
 
   /// Returns whether links close so often that another agent may use this node's identity.
-  func hasFlappingLinks(now: UInt64) -> Bool {
+  func hasFlappingLinks(now: Instant) -> Bool {
     closings.count == 4 && now - (closings.first ?? now) < Self.expiry / 2
   }
 
   /// Returns the current alerts.
-  func alerts(now: UInt64, name: (NodeID) -> String) -> [Alert] {
+  func alerts(now: Instant, name: (NodeID) -> String) -> [Alert] {
     pairs.keys.filter { contains($0, now: now) }.sorted().map { node in
       Self.alert(node, name(node), at: pairs[node]?.addresses ?? [])
     } + (now - alertsFromPeers.at < Self.expiry ? alertsFromPeers.alerts : [])

@@ -1,5 +1,6 @@
 // Batches work for the log's writer thread, since waking the thread costs more than most writes.
 
+import Basics
 import Raft
 import Replication
 import Schema
@@ -7,25 +8,27 @@ import Schema
 /// Requests that wait while entries are being written, and commit indexes that wait for the next
 /// write.
 struct InputBatcher {
-  /// The longest wait, in nanoseconds.
-  private static let maxDelay: UInt64 = 5_000_000
+  /// The longest wait.
+  private static let maxDelay = Duration.milliseconds(5)
 
   /// The number of jobs with entries that are not durable yet, and since when there are any.
   private var writing = 0
-  private var since = UInt64(0)
+  private var since = Instant.zero
   private var requests: [ReplicaInput] = []
   /// When the waiting commit indexes must be written.
-  private var commitsDue = UInt64.max
+  private var commitsDue = Instant.distantFuture
   /// The last message that acknowledged new entries.
   private var lastAcknowledgement: Message?
 
   /// When the first waiting request or commit index is due.
-  var deadline: UInt64 { min(requests.isEmpty ? .max : since + Self.maxDelay, commitsDue) }
+  var deadline: Instant {
+    min(requests.isEmpty ? .distantFuture : since + Self.maxDelay, commitsDue)
+  }
 
   /// Returns the inputs to process now. Requests wait while entries are being written: their own
   /// entries could not be written sooner, and deciding, sending and acknowledging many costs little
   /// more than one.
-  mutating func take(_ inputs: [ReplicaInput], at now: UInt64) -> [ReplicaInput] {
+  mutating func take(_ inputs: [ReplicaInput], at now: Instant) -> [ReplicaInput] {
     guard writing > 0, now < since + Self.maxDelay else {
       return exchange(&requests, with: []) + inputs
     }
@@ -36,14 +39,14 @@ struct InputBatcher {
   /// Records that a job is submitted to the log.
   /// - Returns: whether the job may wait for the next one, because it only updates the commit
   ///   index and repeats an acknowledgement.
-  mutating func willSubmit(_ job: AppendJob, at now: UInt64) -> Bool {
+  mutating func willSubmit(_ job: AppendJob, at now: Instant) -> Bool {
     if !job.mustSync, job.entries.isEmpty, job.ack.toSelf.isEmpty,
       job.released.allSatisfy({ $0 == lastAcknowledgement })
     {
       commitsDue = min(commitsDue, now + Self.maxDelay)
       return true
     }
-    commitsDue = .max
+    commitsDue = .distantFuture
     if !job.entries.isEmpty {
       if writing == 0 { since = now }
       writing += 1
@@ -61,9 +64,9 @@ struct InputBatcher {
 
   /// Returns whether commit indexes are due that no other job took along, and resets their
   /// deadline.
-  mutating func takeOverdueCommits(at now: UInt64) -> Bool {
+  mutating func takeOverdueCommits(at now: Instant) -> Bool {
     guard now >= commitsDue else { return false }
-    commitsDue = .max
+    commitsDue = .distantFuture
     return true
   }
 }

@@ -1,10 +1,11 @@
+import Basics
 package import Membership
 import Platform
 import Synchronization
 
 /// The peers with an open link from this node, and when each last sent a frame.
 package final class OpenLinks: Sendable {
-  private let links = Mutex<[NodeID: UInt64]>([:])
+  private let links = Mutex<[NodeID: Instant]>([:])
 
   /// Returns the peers with an open link from this node.
   /// - Parameter respondingOnly: leaves out peers that sent nothing for 3 s, like a machine that
@@ -14,7 +15,7 @@ package final class OpenLinks: Sendable {
     let now = MonotonicClock.now()
     return Set(
       links.withLock { links in
-        links.filter { !respondingOnly || now < $0.value &+ 3_000_000_000 }.keys
+        links.filter { !respondingOnly || now < $0.value + .seconds(3) }.keys
       })
   }
 

@@ -33,14 +33,14 @@ package final class ReplicaDriver: Sendable {
 
   private struct PendingRequest: Sendable {
     /// When it was submitted.
-    var start: UInt64
+    var start: Instant
     var caller: CheckedContinuation<RequestOutcome, Never>
   }
 
   private struct Submission: Sendable {
     var caller: Caller
     var request: Request
-    var deadline: UInt64
+    var deadline: Instant
     var pending: PendingRequest
   }
 
@@ -52,7 +52,7 @@ package final class ReplicaDriver: Sendable {
     var pendingReads: [Caller: CheckedContinuation<Bool, Never>] = [:]
     var timer: Scheduled<Void>?
     /// When the timer fires, which is never later than the replica's deadline.
-    var timerDue = UInt64.max
+    var timerDue = Instant.distantFuture
     /// Appends that wait because the disk is full, in order.
     var stalled: [AppendJob] = []
     /// Whether the disk was full at the last attempt to write.
@@ -121,7 +121,7 @@ package final class ReplicaDriver: Sendable {
     return await waiting(endsIfCancelled: true) { caller, continuation in
       enqueue(
         Submission(
-          caller: caller, request: request, deadline: start &+ timeout.nanoseconds,
+          caller: caller, request: request, deadline: start + timeout,
           pending: PendingRequest(start: start, caller: continuation)))
     }
   }
@@ -180,7 +180,7 @@ package final class ReplicaDriver: Sendable {
 
   /// Returns whether the leader confirmed that this node's applied state is current (a read index).
   package func confirm(timeout: Duration, endsIfCancelled: Bool = false) async -> Bool {
-    let deadline = MonotonicClock.now() &+ timeout.nanoseconds
+    let deadline = MonotonicClock.now() + timeout
     return await waiting(endsIfCancelled: endsIfCancelled) { caller, continuation in
       loop.execute {
         let state = self.loopState.value
@@ -370,12 +370,12 @@ package final class ReplicaDriver: Sendable {
 
   /// Sets the timer for `deadline`. An earlier timer stays, since most deadlines move before they
   /// come.
-  private func schedule(_ deadline: UInt64, _ state: LoopState) {
+  private func schedule(_ deadline: Instant, _ state: LoopState) {
     guard deadline < state.timerDue else { return }
     state.timer?.cancel()
     state.timerDue = deadline
-    state.timer = loop.scheduleTask(deadline: .uptimeNanoseconds(deadline)) {
-      self.loopState.value.timerDue = .max
+    state.timer = loop.scheduleTask(deadline: .uptimeNanoseconds(deadline.nanoseconds)) {
+      self.loopState.value.timerDue = .distantFuture
       self.run()
     }
   }

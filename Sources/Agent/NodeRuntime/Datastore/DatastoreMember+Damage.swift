@@ -23,7 +23,7 @@ extension DatastoreMember {
   /// The content of `datastoreDoubt` while this node lacks objects that it had.
   static let lostObjects = Array("lost".utf8)
 
-  /// The word in the name of a folder with objects that differed from those of a majority.
+  /// The word in the name of a directory with objects that differed from those of a majority.
   static let diverged = "diverged"
 
   /// Examines the files in another process.
@@ -36,10 +36,10 @@ extension DatastoreMember {
   }
 
   /// Starts the datastore with what an examination found.
-  /// - Parameter cause: What the folder for files that are set aside says about them.
+  /// - Parameter cause: What the directory for files that are set aside says about them.
   func start(after examination: EventLoopFuture<String?>, cause: String = "damaged") {
     examination.whenComplete { [self] result in
-      let known = membership.withLock { ($0.wiring.founding, $0.wiring.roles) }
+      let known = membership.withLock { ($0.coordinator.founding, $0.coordinator.roles) }
       guard let founding = known.0, let roles = known.1, !state.value.isStopped else { return }
       do {
         if let damage = try result.get() {
@@ -103,17 +103,17 @@ extension DatastoreMember {
   /// until an operator has loaded objects.
   package func replaceDamagedFiles() async throws {
     try await loop.submit { [self] in
-      guard state.value.isDamaged, let founding = membership.withLock({ $0.wiring.founding }),
+      guard state.value.isDamaged, let founding = membership.withLock({ $0.coordinator.founding }),
         let node = context.file.nodeID
       else { throw Failure("the files of this node's datastore are not damaged") }
       _ = try archiveFiles()
-      // Not in place: the datastore's folder may be a mount point.
-      let folder = context.directory.path + "/datastore.new"
-      try context.directory.removeTree(folder)
+      // Not in place: the datastore's directory may be a mount point.
+      let path = context.directory.path + "/datastore.new"
+      try context.directory.removeTree(path)
       try StoredDatastore.create(
-        in: folder, for: node.rawValue, founding: founding.index, from: nil,
-        at: Timestamp.now.milliseconds)
-      try context.directory.move(folder, to: context.directory.datastore)
+        in: path, for: node.rawValue, founding: founding.index, from: nil,
+        at: .now)
+      try context.directory.move(path, to: context.directory.datastore)
       state.value.isDamaged = false
       start(founding)
     }.get()
@@ -135,16 +135,16 @@ extension DatastoreMember {
   package func storedEnd() async -> (log: NodeInventory.LogEnd, revision: UInt64)? {
     // On the datastore's loop, so that it does not open its files meanwhile.
     let end = firstExamination.flatMapThrowing { [self] damage -> (NodeInventory.LogEnd, UInt64)? in
-      let folder = context.directory.datastore
+      let path = context.directory.datastore
       var revision: UInt64?
       if let node = state.value.node {
         revision = node.condition.isLoading ? nil : node.condition.revision
       } else if damage == nil, state.value.failure == nil,
-        let store = try StoredDatastore.open(folder, in: context.directory, orElse: "")?.store
+        let store = try StoredDatastore.open(path, in: context.directory, orElse: "")?.store
       {
         revision = store.isLoading ? nil : store.revision
       }
-      let log = try RequestLog(directory: folder, isReadOnly: true)
+      let log = try RequestLog(directory: path, isReadOnly: true)
       guard let revision, log.lastIndex > 0 else { return nil }
       return (.init(term: log.term(at: log.lastIndex) ?? 0, index: log.lastIndex), revision)
     }
@@ -152,10 +152,10 @@ extension DatastoreMember {
     return (try? await end.get()) ?? nil
   }
 
-  /// The newest folder with objects that a majority outvoted; nil if the operator removed all.
+  /// The newest directory with objects that a majority outvoted; nil if the operator removed all.
   package var outvotedObjects: String? {
     let archive = context.directory.retiredData
-    // The folder is missing until something is archived.
+    // The directory is missing until something is archived.
     let names = (try? FileManager.default.contentsOfDirectory(atPath: archive)) ?? []
     return names.filter { $0.hasPrefix("datastore-\(Self.diverged)-") }.max().map {
       "\(archive)/\($0)"

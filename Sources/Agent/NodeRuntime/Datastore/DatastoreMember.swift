@@ -25,7 +25,7 @@ package final class DatastoreMember: Sendable {
     var links: SplitLinks?
     var appliedState: AppliedState?
     var driver: ReplicaDriver?
-    var wiring = DatastoreCoordinator()
+    var coordinator = DatastoreCoordinator()
     var isRequested = false
     var sizeLimit = Policy().datastoreLimitBytes
   }
@@ -76,21 +76,21 @@ package final class DatastoreMember: Sendable {
     }
     // Before the newest recovery, the log describes a datastore that does not exist any more.
     guard cluster.lastIndex >= context.file.recovery?.index ?? 0 else { return }
-    let changed = membership.withLock { $0.wiring.follow(cluster) }
+    let changed = membership.withLock { $0.coordinator.follow(cluster) }
     if let changed { loop.execute { self.state.value.node?.step(.roles(changed)) } }
     startIfFounded()
   }
 
   func follow(_ replica: Replica) {
     let leader = replica.leader
-    membership.withLock { $0.wiring.followLeadership(of: replica) }
+    membership.withLock { $0.coordinator.followLeadership(of: replica) }
     loop.execute { self.state.value.node?.step(.preferLeader(leader?.rawValue)) }
     startIfFounded()
   }
 
   /// The membership finds this node's disk to be an old copy, or has caught up again.
   func trust(_ isTrusted: Bool) {
-    membership.withLock { $0.wiring.isDoubtful = !isTrusted }
+    membership.withLock { $0.coordinator.isDoubtful = !isTrusted }
     loop.execute { self.state.value.node?.step(.trust(isTrusted)) }
   }
 
@@ -110,7 +110,7 @@ package final class DatastoreMember: Sendable {
   // MARK: Starting
 
   private func startIfFounded() {
-    let isDue = membership.withLock { $0.links != nil && $0.wiring.takeStart() }
+    let isDue = membership.withLock { $0.links != nil && $0.coordinator.takeStart() }
     if isDue { start(after: firstExamination) }
   }
 
@@ -118,24 +118,24 @@ package final class DatastoreMember: Sendable {
   func start(_ founding: DatastoreFounding) {
     let directory = context.directory
     do {
-      let wiring = membership.withLock { $0.wiring }
-      if wiring.isDoubtful, !directory.exists(directory.datastoreDoubt) {
+      let coordinator = membership.withLock { $0.coordinator }
+      if coordinator.isDoubtful, !directory.exists(directory.datastoreDoubt) {
         try directory.write([], to: directory.datastoreDoubt)
       }
-      try directory.makeFolder(directory.datastore)
+      try directory.makeDirectory(directory.datastore)
       var options = DatastoreOptions(
         cluster: context.file.clusterID?.rawValue ?? 0, node: context.file.nodeID?.rawValue ?? 0,
         directory: directory.datastore, founders: DatastoreRoles(founding))
       options.isDoubtful = directory.exists(directory.datastoreDoubt)
       options.hasLostObjects = try directory.read(directory.datastoreDoubt) == Self.lostObjects
       options.sizeLimit = membership.withLock { $0.sizeLimit }
-      options.progressInterval = Double(context.settings.watchProgress)
+      options.progressInterval = context.settings.watchProgress
       let node = try DatastoreNode(options, host: host, on: loop)
       state.value.node = node
       state.value.failure = nil
       // It has promised nothing yet. From now on, missing files are lost ones.
       try directory.write([], to: directory.datastoreMark)
-      for input in wiring.firstInputs { node.step(input) }
+      for input in coordinator.firstInputs { node.step(input) }
       answerWaiting(.success(nil))
     } catch {
       failToStart(error)
@@ -170,7 +170,7 @@ package final class DatastoreMember: Sendable {
       },
       members: { [self] in members },
       progressed: { [self] progress in
-        let (driver, roles) = membership.withLock { ($0.driver, $0.wiring.follow(progress)) }
+        let (driver, roles) = membership.withLock { ($0.driver, $0.coordinator.follow(progress)) }
         driver?.post(.datastore(progress))
         if let roles { loop.execute { self.state.value.node?.step(.roles(roles)) } }
       },
@@ -195,7 +195,7 @@ package final class DatastoreMember: Sendable {
 
   private var members: [EtcdMember] {
     guard let directory = membership.withLock({ $0.appliedState })?.directory else { return [] }
-    let roles = membership.withLock { $0.wiring.roles }
+    let roles = membership.withLock { $0.coordinator.roles }
     return directory.controlPlane.map { entry in
       EtcdMember(
         id: entry.id.rawValue, name: entry.name,
@@ -228,7 +228,7 @@ package final class DatastoreMember: Sendable {
 
   private func found() {
     let driver = membership.withLock { membership -> ReplicaDriver? in
-      guard membership.wiring.founding == nil, !membership.isRequested else { return nil }
+      guard membership.coordinator.founding == nil, !membership.isRequested else { return nil }
       membership.isRequested = true
       return membership.driver
     }
@@ -263,7 +263,7 @@ package final class DatastoreMember: Sendable {
 
   // MARK: Questions of operators
 
-  package var isFounded: Bool { membership.withLock { $0.wiring.founding != nil } }
+  package var isFounded: Bool { membership.withLock { $0.coordinator.founding != nil } }
 
   /// Where clients connect over the network: a URL for each control-plane node.
   package var urls: [String] {

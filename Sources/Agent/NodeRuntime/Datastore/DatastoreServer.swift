@@ -94,11 +94,11 @@ package final class DatastoreServer: NodeService {
       }
   }
 
-  /// Returns TLS settings that admit clients with a certificate of the datastore's authority.
+  /// Returns TLS settings that admit clients with a certificate of the datastore's CA.
   private static func tls(_ settings: AgentSettings, on host: Host) throws -> NIOSSLContext {
-    let authority = try KubernetesFiles(settings.dataDirectory).authority().datastoreAuthority()
+    let ca = try KubernetesFiles(settings.dataDirectory).ca().datastoreCA()
     let addresses = Set([settings.address, settings.listen, host] + settings.extraAddresses)
-    let issued = try authority.issueServer(
+    let issued = try ca.issueServer(
       addresses: addresses.map(\.description).sorted(), commonName: "muster-datastore")
     var configuration = TLSConfiguration.makeServerConfiguration(
       certificateChain: try NIOSSLCertificate.fromPEMBytes(Array(issued.certificatePEM.utf8)).map {
@@ -109,7 +109,7 @@ package final class DatastoreServer: NodeService {
     configuration.minimumTLSVersion = .tlsv12
     configuration.certificateVerification = .noHostnameVerification
     configuration.trustRoots = .certificates(
-      try NIOSSLCertificate.fromPEMBytes(Array(authority.certificatePEM.utf8)))
+      try NIOSSLCertificate.fromPEMBytes(Array(ca.certificatePEM.utf8)))
     configuration.applicationProtocols = ["h2", "http/1.1"]
     return try NIOSSLContext(configuration: configuration)
   }

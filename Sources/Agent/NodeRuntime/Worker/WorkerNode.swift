@@ -38,7 +38,7 @@ package final class WorkerNode: HookEndpointsSource {
   private let pollEnds = VersionSignal()
 
   /// Whether provider.yaml belongs to the operator, who then chooses the API servers.
-  package var isPinned: Bool { arguments.refreshInterval == 0 }
+  package var isPinned: Bool { arguments.refreshInterval == .zero }
 
   private init(
     context: NodeContext, client: ClusterClient, proxy: TCPProxy, notify: @escaping NoticeHandler,
@@ -48,7 +48,7 @@ package final class WorkerNode: HookEndpointsSource {
     self.client = client
     self.proxy = proxy
     self.notify = notify
-    memory = Mutex(WorkerRuntimeState(state, at: clock.time))
+    memory = Mutex(WorkerRuntimeState(state, at: clock.now))
     self.arguments = arguments
     for flag in arguments.unknownFlags { context.logger.warning("\(flag)") }
   }
@@ -126,11 +126,11 @@ package final class WorkerNode: HookEndpointsSource {
     await proxy.shutdown()
   }
 
-  var unreadiness: String? { memory.withLock { $0.unreadiness(at: clock.time) } }
+  var unreadiness: String? { memory.withLock { $0.unreadiness(at: clock.now) } }
 
   /// The time since a control-plane node last answered.
   package var timeWithoutContact: Duration {
-    memory.withLock { $0.timeWithoutContact(at: clock.time) }
+    memory.withLock { $0.timeWithoutContact(at: clock.now) }
   }
 
   /// The control plane as this worker knows it now.
@@ -151,25 +151,25 @@ package final class WorkerNode: HookEndpointsSource {
     var failures = 0
     // The first poll does not wait, but a random delay keeps workers from polling at the same
     // moment.
-    var wait: Int64 = 0
+    var wait = Duration.zero
     try? await Task.sleep(for: .milliseconds(Random.number() % 500))
     while !Task.isCancelled {
       let start = MonotonicClock.now()
       do {
         if let list = memory.withLock({ $0.takeNoticedList() }) { _ = accept(list) }
         let answer = try await longPoll(wait)
-        memory.withLock { $0.noteAnswer(at: clock.time) }
+        memory.withLock { $0.noteAnswer(at: clock.now) }
         let isNewer = accept(answer)
         failures = 0
         if endpoints.servers.contains(where: isItself) {
           notify(.promoted)
           // If the promotion fails, the next poll reports it again.
           try? await Task.sleep(for: .seconds(1))
-          wait = 0
+          wait = .zero
           continue
         }
         // A server that answers without waiting must not be polled in a busy loop.
-        if !isNewer, wait > 0, MonotonicClock.now() &- start < 500_000_000 {
+        if !isNewer, wait > .zero, MonotonicClock.now() - start < .milliseconds(500) {
           try? await Task.sleep(for: .seconds(1))
         }
         wait = pollTime
@@ -180,13 +180,13 @@ package final class WorkerNode: HookEndpointsSource {
         if Task.isCancelled { return }
         // The polled machine became unhealthy: another one is asked.
         if error is CancellationError {
-          wait = 0
+          wait = .zero
           try? await Task.sleep(for: .milliseconds(50))
           continue
         }
         memory.withLock { $0.noteFailedPoll() }
         failures += 1
-        wait = 0
+        wait = .zero
         if failures == 1 { context.logger.warning("endpoints cannot be refreshed: \(error)") }
         let pause = min(5000, 100 << min(failures, 6))
         try? await Task.sleep(
@@ -198,28 +198,29 @@ package final class WorkerNode: HookEndpointsSource {
   /// Takes the list of a server that has come looking for this worker. While a known server
   /// answers, no other counts: a former one may have kept the key of the CA.
   package func follow(_ notice: ServerNotice, from key: Digest) throws {
-    let authorities = try KubernetesFiles(context.directory).authorityPEM()?.certificate ?? ""
-    guard notice.isProven(for: key, by: authorities) else { throw APIError.forbidden }
-    guard memory.withLock({ $0.keepNoticed(notice.list, at: clock.time) }) else { return }
+    let caCertificates = try KubernetesFiles(context.directory).caPEM()?.certificate ?? ""
+    guard notice.isProven(for: key, by: caCertificates) else { throw APIError.forbidden }
+    guard memory.withLock({ $0.keepNoticed(notice.list, at: clock.now) }) else { return }
     pollEnds.raise()
   }
 
   /// Only the start of a poll counts as contact, and after 30 s without one a worker is missed.
-  private static let longestPoll: Int64 = 20
+  private static let longestPoll = Duration.seconds(20)
 
-  /// The duration of a long poll in seconds: the refresh interval at most. A random part keeps
+  /// The duration of a long poll: the refresh interval at most. A random part keeps
   /// workers from falling into step.
-  private var pollTime: Int64 {
+  private var pollTime: Duration {
     let longest = isPinned ? Self.longestPoll : min(arguments.refreshInterval, Self.longestPoll)
-    return max(1, longest - Int64(Random.number() % UInt64(max(1, longest / 5))))
+    let jitter = Random.number() % UInt64(max(1, longest.wholeSeconds / 5))
+    return max(.seconds(1), longest - .seconds(jitter))
   }
 
   /// Polls for a newer list. The poll is cancelled if the polled machine becomes unhealthy.
-  private func longPoll(_ wait: Int64) async throws -> EndpointsAnswer {
-    let route = API.endpoints.with(.after, endpoints.index).with(.wait, UInt64(wait))
+  private func longPoll(_ wait: Duration) async throws -> EndpointsAnswer {
+    let route = API.endpoints.with(.after, endpoints.index).with(.wait, UInt64(wait.wholeSeconds))
     defer { memory.withLock { $0.polledHost = nil } }
     return try await pollEnds.interrupting {
-      try await self.ask(route, as: EndpointsAnswer.self, timeout: .seconds(wait + 5)) { host in
+      try await self.ask(route, as: EndpointsAnswer.self, timeout: wait + .seconds(5)) { host in
         self.memory.withLock { $0.polledHost = host }
       }
     }
@@ -324,7 +325,7 @@ package final class WorkerNode: HookEndpointsSource {
   /// Asks when and by whom this node was removed, after a verified member said that it departed.
   /// - Returns: whether a node answered that.
   private func departed() async -> Bool {
-    guard let departure = try? await ask(API.standing).departure else { return false }
+    guard let departure = try? await ask(API.membershipState).departure else { return false }
     notify(.departed(departure))
     return true
   }

@@ -3,10 +3,10 @@ import Basics
 import Membership
 import WorkerProxy
 
-/// All that changes while a worker runs. Times are monotonic.
+/// All that changes while a worker runs.
 struct WorkerRuntimeState {
   /// After this time without an answer, the worker is not ready.
-  private static let readinessLimit: Int64 = 90
+  private static let readinessLimit = Duration.seconds(90)
   /// After this time without an answer, it takes the list of a server that comes looking for it.
   private static let noticeLimit = Duration.seconds(30)
 
@@ -19,34 +19,34 @@ struct WorkerRuntimeState {
   /// The host that the long poll in progress waits for.
   var polledHost: String?
 
-  private let began: Duration
-  private var lastContact: Duration?
+  private let began: Instant
+  private var lastContact: Instant?
   /// Whether the last poll has reached a server.
   private var isAnswered = false
   /// The list of a `ServerNotice`, until the next poll takes it.
   private var noticedList: EndpointsAnswer?
 
-  init(_ state: WorkerState, at now: Duration) {
+  init(_ state: WorkerState, at now: Instant) {
     self.state = state
     began = now
   }
 
   // MARK: Contact
 
-  mutating func noteAnswer(at now: Duration) {
+  mutating func noteAnswer(at now: Instant) {
     isAnswered = true
     lastContact = now
   }
 
   mutating func noteFailedPoll() { isAnswered = false }
 
-  func timeWithoutContact(at now: Duration) -> Duration { now - (lastContact ?? began) }
+  func timeWithoutContact(at now: Instant) -> Duration { now - (lastContact ?? began) }
 
   /// Returns why the worker is not ready; nil if it is.
-  func unreadiness(at now: Duration) -> String? {
+  func unreadiness(at now: Instant) -> String? {
     guard lastContact != nil else { return "no control-plane node has answered yet" }
-    let seconds = timeWithoutContact(at: now).components.seconds
-    guard seconds > Self.readinessLimit else { return nil }
+    let seconds = timeWithoutContact(at: now).wholeSeconds
+    guard .seconds(seconds) > Self.readinessLimit else { return nil }
     return "no control-plane node has answered for \(seconds) s"
   }
 
@@ -62,7 +62,7 @@ struct WorkerRuntimeState {
 
   /// Keeps the list of a notice for the next poll, if it is newer and no known server answers.
   /// - Returns: whether it was kept.
-  mutating func keepNoticed(_ list: EndpointsAnswer, at now: Duration) -> Bool {
+  mutating func keepNoticed(_ list: EndpointsAnswer, at now: Instant) -> Bool {
     // The cluster may have been recovered while this worker was off.
     let isNewer = (list.incarnation, list.index) > (state.list.incarnation, state.list.index)
     guard isNewer, !isAnswered, timeWithoutContact(at: now) > Self.noticeLimit else { return false }

@@ -26,9 +26,9 @@ struct AddressAssigner: NodeService {
     var placement = AddressPlacement()
     var answers: [NodeID: RenewalAnswer] = [:]
     /// Nodes that have lost an address, and until when they are called to give it up.
-    var former: [NodeID: Duration] = [:]
+    var former: [NodeID: Instant] = [:]
     /// Nodes that could not keep an address, and until when they are not given it again.
-    var unfit: [Host: [NodeID: Duration]] = [:]
+    var unfit: [Host: [NodeID: Instant]] = [:]
   }
 
   func run() async {
@@ -66,7 +66,7 @@ struct AddressAssigner: NodeService {
 
   private func renew(_ reports: Shared<Reports>, _ news: VersionSignal) async {
     let cluster = await log.cluster()
-    let start = clock.time
+    let start = clock.now
     let signs = memory.signs.value
     let holders = cluster.setup.failover.holders.values.map(\.value)
     let (former, answers) = reports.withLock {
@@ -119,7 +119,7 @@ struct AddressAssigner: NodeService {
     for host in Set(wanted.keys).union(state.holders.keys).sorted() {
       let old = state.holders[host]
       let known = reports.value
-      let now = clock.time
+      let now = clock.now
       let answer = old?.value.node.flatMap { known.answers[$0] }
       let problem = answer?.declined[host.description]
       var move = AddressHolder(address: host, node: nil, after: old?.index ?? 0)
@@ -146,7 +146,7 @@ struct AddressAssigner: NodeService {
       guard await record(.addressAssigned(move)) else { break }
       reports.withLock { reports in
         guard let id = old?.value.node else { return }
-        reports.former[id] = clock.time + AddressLeases.succession
+        reports.former[id] = clock.now + AddressLeases.succession
         if problem != nil { reports.unfit[host, default: [:]][id] = now + .seconds(300) }
       }
       news.raise()

@@ -36,14 +36,14 @@ struct HeartbeatReceiver: NodeService {
   let clock: any ServiceClock
 
   func run() async {
-    signs.replace(by: LastContacts(at: clock.time))
+    signs.replace(by: LastContacts(at: clock.now))
     var socket: DatagramSocket?
     repeat {
       socket = socket ?? DatagramSocket(on: host, port: port)
       let senders = (socket?.receive() ?? []).filter { $0.starts(with: cluster.utf8) }.compactMap {
         NodeID(String(decoding: $0.dropFirst(cluster.utf8.count), as: UTF8.self))
       }.filter(isMember)
-      signs.withLock { for sender in senders + [node] { $0.hear(sender, at: clock.time) } }
+      signs.withLock { for sender in senders + [node] { $0.hear(sender, at: clock.now) } }
     } while await clock.tick(every: .milliseconds(250))
   }
 }

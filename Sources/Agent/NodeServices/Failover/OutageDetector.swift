@@ -34,25 +34,25 @@ struct OutageDetector: NodeService {
         state = cluster.setup.failover
         members = cluster.nodes.filter(OutageWatch.watches).map(\.id)
       }
-      let start = clock.time
+      let start = clock.now
       let suspects = signs.withLock { watch.suspects(among: members, state, $0, at: start) }
       guard !suspects.isEmpty else { continue }
       let cluster = await log.cluster()
       let answers = await survey(suspects, cluster)
       let unready = Set(suspects.filter { isUnready(cluster.name(of: $0)) })
-      let known = signs.withLock { $0.missing.all(at: clock.time) }
+      let known = signs.withLock { $0.missing.all(at: clock.now) }
       let down = signs.withLock {
         watch.judge(
-          suspects, answers, &$0, in: cluster, unready: unready, from: start, to: clock.time)
+          suspects, answers, &$0, in: cluster, unready: unready, from: start, to: clock.now)
       }
-      for node in signs.withLock({ $0.missing.all(at: clock.time) }).subtracting(known) {
+      for node in signs.withLock({ $0.missing.all(at: clock.now) }).subtracting(known) {
         foundMissing(cluster.name(of: node))
       }
       for node in down {
-        let silence = signs.withLock { $0.knownSilence(of: node, at: clock.time) }
-        let since = clock.wall.milliseconds - Int64(silence.nanoseconds / 1_000_000)
+        let silence = signs.withLock { $0.knownSilence(of: node, at: clock.now) }
+        let since = clock.wall - max(silence, .zero)
         // If this takes long, the others are judged again.
-        guard await record(.down(node, since: Timestamp(milliseconds: since))) else { break }
+        guard await record(.down(node, since: since)) else { break }
       }
     }
   }

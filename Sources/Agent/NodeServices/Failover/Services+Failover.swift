@@ -16,17 +16,17 @@ extension Services {
   func failover(_ node: ControlPlane, _ observation: NodeObservation) -> (any NodeService)? {
     guard let id = agent.file.nodeID else { return nil }
     let memory = agent.failover
-    let fencing = MachineFencer(agent)
+    let fencer = MachineFencer(agent)
     let isLeading: @Sendable () -> Bool = { node.appliedState.leader == id }
     let all: [any NodeService] = [
       HeartbeatReceiver(
         cluster: agent.file.cluster, node: id, host: agent.settings.listen,
         port: agent.settings.clusterAddress.port, isMember: { node.memberDirectory.contains($0) },
         signs: memory.signs, clock: clock),
-      KubeletFinder(log: node, signs: memory.signs, reaches: fencing.reachesKubelet, clock: clock),
+      KubeletFinder(log: node, signs: memory.signs, reaches: fencer.reachesKubelet, clock: clock),
       OutageDetector(
         log: node, isLeading: isLeading, signs: memory.signs, isUnready: observation.isUnready,
-        survey: fencing.survey,
+        survey: fencer.survey,
         foundMissing: { name in
           logger.notice("\(name) is missing: no control-plane node reaches it")
           memory.newlyMissing.raise()

@@ -95,7 +95,7 @@ struct AddressWatchTests {
       try FileManager.default.removeItem(atPath: path)
       try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: false)
       hosts.replace(by: ["10.0.0.3"])
-      await bench.pass(seconds: 60)
+      await bench.pass(.seconds(60))
       #expect(moves.value.first == "10.0.0.3")
       #expect(bench.alerts.map { $0.contains("addresses.json") } == [true])
     }

@@ -52,7 +52,8 @@ struct JobLawTests {
     }
     guard kind == .move || kind == .moveGroup else { return }
     try machine.write("new", to: "/n2/pvc-1/row")
-    let tar = await SystemAccess().run(["tar", "-c", "-C", machine.path("/n2"), "pvc-1"], .patient)
+    let tar = await SystemAccess().run(
+      ["tar", "-c", "-C", machine.path("/n2"), "pvc-1"], .longTimeout)
     node.answers.replace(by: [
       API.volumeChanges.path: Array("new".utf8),
       API.volumeContent.path: Array(tar.text.utf8),
@@ -63,7 +64,7 @@ struct JobLawTests {
   /// Throws if the job says that it has failed. Otherwise returns whether its work is done.
   private func run(_ kind: Kind, on node: FakeNode) async throws -> Bool {
     let machine = node.machine
-    let folders = VolumeDirectories(node.directory)
+    let directories = VolumeDirectories(node.directory)
     @discardableResult func job(_ job: VolumeJob) async throws -> [SavedData] {
       let target = try #require(BackupTarget("/target"))
       let access = TargetAccess(
@@ -95,12 +96,15 @@ struct JobLawTests {
       }
       return [Self.row, Self.otherRow].map(machine.text) == ["new", "new"]
     case .retire: try await job(.retire(volume: "pvc-1", placement: 2))
-    case .trash: _ = try await folders.perform(VolumeRequest(.trash, "pvc-1"), at: .now)
+    case .trash: _ = try await directories.perform(VolumeRequest(.trash, "pvc-1"), at: .now)
     case .make:
-      return FileStatus(try await folders.perform(VolumeRequest(.make, "pvc-2"), at: .now)) != nil
+      return FileStatus(try await directories.perform(VolumeRequest(.make, "pvc-2"), at: .now))
+        != nil
     case .find:
-      return try await folders.perform(VolumeRequest(.find, "pvc-1"), at: .now).hasSuffix("/pvc-1")
-    case .measure: return try await folders.inventory(of: "pvc-1", at: .now).sizes["pvc-1"] != nil
+      return try await directories.perform(VolumeRequest(.find, "pvc-1"), at: .now).hasSuffix(
+        "/pvc-1")
+    case .measure:
+      return try await directories.inventory(of: "pvc-1", at: .now).sizes["pvc-1"] != nil
     case .stopPods:
       try await PodRemoval.run(in: node.directory, longestGrace: .zero) { _ in }
       return FileStatus(machine.path(Self.container)) == nil

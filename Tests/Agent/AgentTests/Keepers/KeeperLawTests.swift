@@ -30,7 +30,7 @@ struct KeeperLawTests {
       return keepers(node, .worker, .components(node.components), .noComponents)
     }
     // That feature has no keeper. If it gets one, the test of all sources fails.
-    return name == "Sites" ? [] : [first, last]
+    return name == "IngressTools" ? [] : [first, last]
   }
 
   private static let fullDisk = KeeperLaws(description: "a full disk") { node in
@@ -66,31 +66,31 @@ struct KeeperLawTests {
     }
     let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
     let found = try await LocalMachine.run(
-      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources/Agent"], .patient)
+      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources/Agent"], .longTimeout)
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
     // No node is a worker and a control-plane node at once.
     let sharing = owners.values.filter { $0.count > 1 }
-    #expect(sharing == [["AuthorityFollower", "WorkerAuthorityFollower"]])
+    #expect(sharing == [["CAFollower", "WorkerCAFollower"]])
   }
 
   @Test("The laws find each fault of a careless keeper")
   func careless() async throws {
-    struct Careless: Keeper {
+    struct CarelessKeeper: Keeper {
       let condition: ConditionID = "careless"
       let duty = ""
 
       func pass(_ pass: inout KeeperPass) async throws {
         pass.again(after: .seconds(1))
-        let isOld = pass.clock.wall > BenchClock.start.adding(seconds: 86_400)
+        let isOld = pass.clock.wall > BenchClock.start + .seconds(86_400)
         if await (try? LocalMachine.text(of: "/wanted")) == nil || isOld {
           try await LocalMachine.remove("/row")
         }
-        if pass.clock.time == .seconds(5 * 3600) { try await LocalMachine.run(["sync"]) }
+        if pass.clock.now == .zero + .seconds(5 * 3600) { try await LocalMachine.run(["sync"]) }
       }
     }
     let laws = KeeperLaws(description: "") { node in
       for file in ["/wanted", "/row"] { try node.machine.write("", to: file) }
-      return [Careless()]
+      return [CarelessKeeper()]
     }
     let violations = try await laws.check().violations
     for start in ["writes", "deletes after", "deletes /row", "claims", "hides", "does not recover"]

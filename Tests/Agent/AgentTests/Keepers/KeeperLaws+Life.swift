@@ -94,8 +94,8 @@ extension KeeperLaws {
           incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
           index: node.log.applied.version)))
     node.reportAPIServer()
-    let standing = try JSON.encode(SelfAnswer(standing: .member, cluster: "another"))
-    node.answers.replace(by: [API.standing.path: standing])
+    let answer = try JSON.encode(SelfAnswer(standing: .member, cluster: "another"))
+    node.answers.replace(by: [API.membershipState.path: answer])
     // The kubelet is restarted for a Node that is missing.
     let ownNode = OwnNodeWatch(
       cache: FakeWatch(on: machine),
@@ -113,15 +113,15 @@ extension KeeperLaws {
     let directory = node.directory
     let store = ProgramStore(node.directory)
     let set = try #require(ProgramSet("1.34.3 amd64 kubectl=\(Digest(words: [1, 2, 3, 4]))"))
-    let folder = store.folder(of: set)
-    try directory.write(Array(set.description.utf8), to: folder + "/list")
-    try directory.usePrograms(folder)
+    let programDirectory = store.path(of: set)
+    try directory.write(Array(set.description.utf8), to: programDirectory + "/list")
+    try directory.usePrograms(programDirectory)
     let completer = ProgramCompleter(
       store: store, directoryOption: "", knowsServers: { true },
       fetch: { _ in
         try node.machine.work("fetch")
-        try directory.write([], to: folder + "/kubectl")
-        return folder
+        try directory.write([], to: programDirectory + "/kubectl")
+        return programDirectory
       })
     return [completer]
   }
@@ -138,21 +138,22 @@ extension KeeperLaws {
       fetch: { _ in
         try machine.work("fetch")
         return "/programs"
-      }, begin: { folder in machine.facts.withLock { $0["Kubernetes"] = folder } })
+      },
+      begin: { programDirectory in machine.facts.withLock { $0["Kubernetes"] = programDirectory } })
     return [fetcher]
   }
 
   /// An old CA and a new one, the same for all runs.
-  private static let authorities = Result {
+  private static let certificateAuthorities = Result {
     try (0..<2).map { _ -> (pem: String, digest: Digest) in
-      let authority = try KubernetesCA.generate()
-      return (authority.certificatePEM, try #require(Digest(authority.fingerprint)))
+      let ca = try KubernetesCA.generate()
+      return (ca.certificatePEM, try #require(Digest(ca.fingerprint)))
     }
   }
 
   private static let workerCA = KeeperLaws(description: "a worker's new CA") { node in
-    let old = try authorities.get()[0]
-    let new = try authorities.get()[1]
+    let old = try certificateAuthorities.get()[0]
+    let new = try certificateAuthorities.get()[1]
     try KubernetesFiles(node.directory).store(certificate: old.pem, key: nil)
     let notice = RotationNotice(rotation(to: new.digest, from: old.digest))
     let follower = WorkerCAFollower(

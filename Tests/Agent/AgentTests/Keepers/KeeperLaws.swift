@@ -20,7 +20,7 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
     // A full disk may be why the cluster is silent, so the last known `trash-gives-way` counts.
     "a full disk: settings",
     // A lost node is expected to be silent.
-    "watches: \(API.standing.path)",
+    "watches: \(API.membershipState.path)",
     // If no API server answers a node, its Node turns NotReady, which fails `health`.
     "watches: watch hangs",
   ]
@@ -77,7 +77,7 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
       "writes while idle: \($0)"
     }
     for days: Int64 in [400, -400, 0] {
-      machine.clock.error.replace(by: days * 86_400)
+      machine.clock.error.replace(by: .seconds(days * 86_400))
       await Self.settle(bench)
       violations += Set(before.keys).subtracting(machine.state.keys).map {
         "deletes after a jump: \($0)"

@@ -8,7 +8,7 @@ import Testing
 
 @Suite("The loop and the board", .timeLimit(.minutes(5)))
 struct KeeperLoopTests {
-  private struct Scripted: Keeper {
+  private struct ScriptedKeeper: Keeper {
     var condition: ConditionID = "a"
     let duty = "work"
     var signals: [VersionSignal] = []
@@ -22,26 +22,28 @@ struct KeeperLoopTests {
     arguments: [(Basics.ExitStatus.failed, 5), (.unreachable, 30)])
   func retries(status: Basics.ExitStatus, seconds: Int) async {
     let isBroken = Shared(true)
-    let bench = KeeperBench([Scripted { _ in if isBroken.value { throw Failure("no", status) } }])
-    await bench.pass(seconds: seconds - 1)
+    let bench = KeeperBench([
+      ScriptedKeeper { _ in if isBroken.value { throw Failure("no", status) } }
+    ])
+    await bench.pass(.seconds(seconds - 1))
     #expect(bench.alerts == [] && bench.board.conditions.map(\.unknownSince) == [.zero])
-    await bench.pass(seconds: 2)
+    await bench.pass(.seconds(2))
     #expect(bench.alerts == ["on n1, muster cannot work: no"])
-    await bench.pass(seconds: 3600)
+    await bench.pass(.seconds(3600))
     isBroken.replace(by: false)
-    await bench.pass(seconds: 10)
+    await bench.pass(.seconds(10))
     #expect(bench.board.conditions == [Condition("a", of: "n1")] && !bench.hasTimer)
   }
 
   @Test("A problem stays while the passes that would find it throw")
   func findingStays() async {
-    let keeper = Scripted { pass in
-      guard pass.clock.time == .zero else { throw Failure("no answer", .timedOut) }
+    let keeper = ScriptedKeeper { pass in
+      guard pass.clock.now == .zero else { throw Failure("no answer", .timedOut) }
       pass.report(Alert("a", text: "full", fix: ""))
       pass.again(after: .seconds(1))
     }
     let bench = KeeperBench([keeper])
-    await bench.pass(seconds: 10)
+    await bench.pass(.seconds(10))
     #expect(bench.alerts == ["full"])
   }
 
@@ -51,11 +53,11 @@ struct KeeperLoopTests {
     let board = ConditionBoard(clock: clock)
     let signal = VersionSignal()
     let passes = VersionSignal()
-    let stuck = Scripted { _ in
+    let stuck = ScriptedKeeper { _ in
       passes.raise()
       await VersionSignal().wait(above: 0)
     }
-    let other = Scripted(condition: "b", signals: [signal]) { _ in passes.raise() }
+    let other = ScriptedKeeper(condition: "b", signals: [signal]) { _ in passes.raise() }
     let stack = ServiceStack()
     stack.start([stuck, other].map { KeeperLoop($0, on: "n1", board: board, logger: quietLogger) })
     try await passes.wait { passes.version == 2 }

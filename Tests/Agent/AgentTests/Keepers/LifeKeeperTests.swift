@@ -26,7 +26,7 @@ struct LifeKeeperTests {
       await KeeperLaws.settle(bench, rounds: 2)
       #expect(bench.alerts.map { $0.hasPrefix("it is not known whether pods wait") } == [true])
       node.api.set(nil, for: "list pods")
-      while !bench.alerts.isEmpty, !Task.isCancelled { await bench.pass(seconds: 5) }
+      while !bench.alerts.isEmpty, !Task.isCancelled { await bench.pass(.seconds(5)) }
     }
   }
 
@@ -43,14 +43,14 @@ struct LifeKeeperTests {
         changed: changed,
         log: { log },
         takeBackup: {
-          times.withLock { $0.append(clock.now / 1_000_000_000) }
+          times.withLock { $0.append(clock.now.nanoseconds / 1_000_000_000) }
           if times.value.count < 3 { throw Failure("the disk is full") }
         })
       let bench = KeeperBench([scheduler], clock: clock)
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       #expect(records.ledger(of: ClusterID(7).description).failure == "the disk is full")
       #expect(bench.board.alerts.map(\.condition) == ["scheduled-backup"])
-      await bench.pass(seconds: 3700)
+      await bench.pass(.seconds(3700))
       #expect(times.value == [0, 4, 20, 3620] && bench.alerts == [])
     }
   }
@@ -64,19 +64,19 @@ struct LifeKeeperTests {
       let records = BackupRecords(directory, raising: VersionSignal())
       let bench = KeeperBench([LedgerWatch(directory: directory, backups: records)])
       await records.update(of: "c") { $0.newest = 9 }
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       #expect(bench.alerts.map { $0.hasSuffix("mv \(file) \(file).damaged") } == [true])
       #expect(try directory.read(file) == Array("{".utf8))
 
       try directory.write(try JSON.encode(BackupLedger(cluster: "c", caRetired: 7)), to: file)
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       let stored = try BackupLedger.load(directory)
       #expect(bench.alerts.isEmpty && stored.newest == 9 && stored.caRetired == 7)
     }
   }
 
   @Test("A node follows a rotation at once after its start, and else leaves the command 15 minutes")
-  func authority() async {
+  func caRotation() async {
     let log = TestLog()
     let adoptions = Shared(0)
     let rotation = CARotation(
@@ -86,17 +86,17 @@ struct LifeKeeperTests {
     let follower = CAFollower(
       ownID: NodeID(1), log: log, resume: {}, adopt: { adoptions.withLock { $0 += 1 } })
     let bench = KeeperBench([follower])
-    await bench.pass(seconds: 0)
+    await bench.pass(.seconds(0))
     #expect(adoptions.value == 1 && !bench.hasTimer)
     log.append(.kubernetesCARotated(rotation.at(.signing)))
-    await bench.pass(seconds: 900)
+    await bench.pass(.seconds(900))
     #expect(adoptions.value == 1)
-    await bench.pass(seconds: 10)
+    await bench.pass(.seconds(10))
     #expect(adoptions.value == 2)
   }
 
   @Test("A worker asks until it gets the new CA, and drops the old one when that is retired")
-  func workerAuthority() async throws {
+  func workerCA() async throws {
     try await withDataDirectory { settings in
       let old = try KubernetesCA.generate()
       let new = try KubernetesCA.generate()
@@ -109,21 +109,21 @@ struct LifeKeeperTests {
       let notice = Shared(RotationNotice(rotation))
       try files.store(certificate: old.certificatePEM, key: nil)
       func trusted() -> Int {
-        KubernetesCA.certificates(inPEM: (try? files.authorityPEM())?.certificate ?? "")
+        KubernetesCA.certificates(inPEM: (try? files.caPEM())?.certificate ?? "")
           .count
       }
       let follower = WorkerCAFollower(
         notice: { notice.value }, listChanges: changes, fetch: { theirs.value },
         directory: settings.dataDirectory, changed: {})
       let bench = KeeperBench([follower])
-      await bench.pass(seconds: 40)
+      await bench.pass(.seconds(40))
       #expect(trusted() == 1 && bench.alerts.count == 1)
       theirs.replace(by: old.certificatePEM + "\n" + new.certificatePEM)
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       #expect(trusted() == 2)
       notice.replace(by: RotationNotice(rotation.at(.finished)))
       changes.raise()
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       #expect(trusted() == 1 && !bench.hasTimer)
     }
   }
@@ -138,17 +138,17 @@ struct LifeKeeperTests {
     }
     log.admit(2)
     let bench = KeeperBench([SplitBrainWatch(log: log, client: nodes, hosts: [:])])
-    await bench.pass(seconds: 60)
+    await bench.pass(.seconds(60))
     #expect(nodes.requests.value.isEmpty && !bench.hasTimer)
     log.append(
       .clusterRecovered(
         .init(
           incarnation: 2, voter: NodeID(1), followers: [], lost: [NodeID(2)],
           index: log.applied.version)))
-    await bench.pass(seconds: 5)
+    await bench.pass(.seconds(5))
     #expect(bench.alerts == ["n2 still runs as a member from before the recovery"])
     answers.replace(by: false)
-    await bench.pass(seconds: 5)
+    await bench.pass(.seconds(5))
     #expect(bench.alerts.isEmpty)
   }
 
@@ -167,10 +167,10 @@ struct LifeKeeperTests {
         return true
       })
     let bench = KeeperBench([follower])
-    await bench.pass(seconds: 600)
+    await bench.pass(.seconds(600))
     #expect(calls.value == 3)
     index.replace(by: 2)
-    await bench.pass(seconds: 600)
+    await bench.pass(.seconds(600))
     #expect(calls.value == 4)
   }
 }

@@ -25,7 +25,7 @@ struct LoadBalancerProbeTests {
   private static let silence = SystemProbeSender.silence
 
   /// Returns the entrances of a Service with nine ports, on a machine behind NAT.
-  private func entrances(_ edit: (inout Service) -> Void = { _ in }) -> [LoadBalancerPort] {
+  private func loadBalancerPorts(_ edit: (inout Service) -> Void = { _ in }) -> [LoadBalancerPort] {
     var service = Service(named: "web", in: "shop")
     service.spec.type = "LoadBalancer"
     service.spec.clusterIPs = ["10.96.0.7"]
@@ -35,12 +35,15 @@ struct LoadBalancerProbeTests {
     return LoadBalancerPort.all(of: service) { "\($0)" == "203.0.113.1" ? .ipv4(0x0a00_0001) : nil }
   }
 
-  private func fails(_ entrances: [LoadBalancerPort], with failures: [String: Failure]) async
+  private func fails(_ loadBalancerPorts: [LoadBalancerPort], with failures: [String: Failure])
+    async
     -> [Bool]
   {
     var probe = LoadBalancerProbe(name: "n1", outside: FakeOutside(failures: failures))
     var outcomes: [Bool] = []
-    for _ in 0..<4 { outcomes.append(await probe.attempt(entrances).failedStep == .visitor) }
+    for _ in 0..<4 {
+      outcomes.append(await probe.attempt(loadBalancerPorts).failedStep == .visitor)
+    }
     return outcomes
   }
 
@@ -48,24 +51,26 @@ struct LoadBalancerProbeTests {
   func dead() async {
     for failure in [Self.refused, Self.silence] {
       #expect(
-        await fails(entrances(), with: ["10.0.0.1:85": failure]) == [false, true, true, true])
+        await fails(loadBalancerPorts(), with: ["10.0.0.1:85": failure]) == [
+          false, true, true, true,
+        ])
     }
   }
 
   @Test("An application that answers nowhere fails nothing, and hides no other port")
   func deadApplication() async {
     var failures = ["10.0.0.1:80": Self.refused, "10.96.0.7:80": Self.refused]
-    #expect(await !fails(entrances(), with: failures).contains(true))
+    #expect(await !fails(loadBalancerPorts(), with: failures).contains(true))
     failures["10.0.0.1:81"] = Self.refused
-    #expect(await fails(entrances(), with: failures).last == true)
+    #expect(await fails(loadBalancerPorts(), with: failures).last == true)
   }
 
   @Test("What may keep visitors out on purpose fails nothing")
   func guarded() async {
-    let local = entrances { $0.spec.externalTrafficPolicy = "Local" }
+    let local = loadBalancerPorts { $0.spec.externalTrafficPolicy = "Local" }
     #expect(await !fails(local, with: ["10.0.0.1:80": Self.silence]).contains(true))
     #expect(await fails(local, with: ["10.0.0.1:80": Self.refused]).last == true)
-    #expect(entrances { $0.spec.loadBalancerSourceRanges = ["10.0.0.0/24"] }.isEmpty)
+    #expect(loadBalancerPorts { $0.spec.loadBalancerSourceRanges = ["10.0.0.0/24"] }.isEmpty)
   }
 
   @Test("An address of IPv6 fails only while the Service answers in that family")
@@ -84,6 +89,6 @@ struct LoadBalancerProbeTests {
 
   @Test("No probe goes to another machine")
   func ownOnly() {
-    #expect(Set(entrances().map { "\($0.host)" }) == ["10.0.0.1"])
+    #expect(Set(loadBalancerPorts().map { "\($0.host)" }) == ["10.0.0.1"])
   }
 }

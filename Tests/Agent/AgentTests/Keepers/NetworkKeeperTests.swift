@@ -26,12 +26,12 @@ struct NetworkKeeperTests {
   func rivalPlugin() async throws {
     try await withNetwork { node, bench in
       try node.machine.write("", to: "/etc/cni/net.d/10-calico.conflist")
-      await bench.pass(seconds: 1)
+      await bench.pass(.seconds(1))
       var answer = ComponentsAnswer(folder: "")
       bench.board.addFailures(to: &answer, on: "n1")
       #expect(answer.troubles?.first?.hasPrefix("the network of the pods: another network") == true)
       node.components.set([:])
-      await bench.pass(seconds: 1)
+      await bench.pass(.seconds(1))
       #expect(bench.alerts == [] && node.components.prerequisites.network.problem == nil)
     }
   }
@@ -39,10 +39,10 @@ struct NetworkKeeperTests {
   @Test("The network stays while the settings are not known")
   func unknownSettings() async throws {
     try await withNetwork { node, bench in
-      await bench.pass(seconds: 1)
+      await bench.pass(.seconds(1))
       let before = node.machine.state
       node.components.set(nil)
-      await bench.pass(seconds: 5)
+      await bench.pass(.seconds(5))
       #expect(before["route 10.244.1.0/24"] != nil && node.machine.differences(to: before) == [])
     }
   }
@@ -51,7 +51,7 @@ struct NetworkKeeperTests {
   func repairWithoutProbes() async throws {
     try await withNetwork { node, bench in
       node.machine.facts.withLock { $0["nsenter says"] = "no namespaces" }
-      await bench.pass(seconds: 40)
+      await bench.pass(.seconds(40))
       #expect(node.machine.facts.value.keys.contains { $0.hasPrefix("route 10.244.0.5") })
       #expect(bench.alerts.contains { $0.contains("no namespaces") })
     }
@@ -62,7 +62,7 @@ struct NetworkKeeperTests {
     try await withNetwork { node, bench in
       node.components.set(FakeComponents.network.merging(["probes": probes]) { $1 })
       node.machine.facts.withLock { $0["firewalld"] = "table inet firewalld {}" }
-      await bench.pass(seconds: 1)
+      await bench.pass(.seconds(1))
       #expect(node.machine.facts.value["firewall-cmd --add-source=10.244.0.0/16"] != nil)
       #expect(TunnelChoice(node.settings.dataDirectory).isTaken)
     }
@@ -76,7 +76,7 @@ struct NetworkKeeperTests {
         $0["iptables-restore says"] =
           "v1.8.9 (nf_tables): \nTABLE_ADD failed (Operation not supported)"
       }
-      await bench.pass(seconds: 10)
+      await bench.pass(.seconds(10))
       let problem = node.components.prerequisites.network.problem
       #expect(problem?.contains("(Operation not supported). The kernel 6.1.0 lacks") == true)
       #expect(bench.board.alerts.map(\.condition) == ["pod-network"])
@@ -86,13 +86,13 @@ struct NetworkKeeperTests {
   @Test("A probe that cannot open its port fails its condition")
   func closedPort() async throws {
     try await withNetwork { node, bench in
-      await bench.pass(seconds: 1)
+      await bench.pass(.seconds(1))
       node.machine.facts.withLock { $0["iptables says"] = "no repair" }
       for place in ["pod", "outside"] {
         try await LocalMachine.remove("/run/muster/probes/\(place)")
       }
       node.components.triesNetwork.replace(by: true)
-      await bench.pass(seconds: 40)
+      await bench.pass(.seconds(40))
       #expect(
         bench.alerts.contains { $0.contains("cannot open their port") }
           && bench.board.probes.isPending)
@@ -117,7 +117,7 @@ struct NetworkKeeperTests {
       node: NodeID(node), shared: shared, poll: { _ in next },
       claim: { _, _ in throw Failure("no majority") })
     let bench = KeeperBench([follower])
-    await bench.pass(seconds: 10)
+    await bench.pass(.seconds(10))
     #expect(feed.pending.value == (node == 1 ? [next] : []) && bench.alerts.count == 1)
   }
 }

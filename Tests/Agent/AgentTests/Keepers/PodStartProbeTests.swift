@@ -32,11 +32,11 @@ struct PodStartProbeTests {
   @Test("A pod that cannot be tried for five minutes fails the condition")
   func untried() async {
     let bench = KeeperBench([
-      PodStartProbe(demand: { ProbeTargets(runtime: .starting) }, waitingPods: { [] })
+      PodStartProbe(probeTargets: { ProbeTargets(runtime: .starting) }, waitingPods: { [] })
     ])
-    await bench.pass(seconds: 290)
+    await bench.pass(.seconds(290))
     #expect(bench.alerts == [] && bench.board.probes.isPending)
-    await bench.pass(seconds: 20)
+    await bench.pass(.seconds(20))
     #expect(bench.alerts.count == 1 && bench.board.probes.isPending)
   }
 
@@ -46,27 +46,27 @@ struct PodStartProbeTests {
     let runtime = FakeRuntime()
     let waiting = Shared<Set<String>>([])
     let probe = PodStartProbe(
-      demand: { ProbeTargets(runtime: .ready(runtime)) }, waitingPods: { waiting.value })
+      probeTargets: { ProbeTargets(runtime: .ready(runtime)) }, waitingPods: { waiting.value })
     let bench = KeeperBench([probe])
-    await bench.pass(seconds: 60)
+    await bench.pass(.seconds(60))
     #expect(runtime.starts.value == 1)
     runtime.programs.replace(by: "second")
-    await bench.pass(seconds: 60)
+    await bench.pass(.seconds(60))
     #expect(runtime.starts.value == 2)
     waiting.replace(by: ["one that waits for a volume"])
-    await bench.pass(seconds: 60)
+    await bench.pass(.seconds(60))
     #expect(runtime.starts.value == 3 && bench.board.probes.failures.isEmpty)
 
     runtime.isBroken.replace(by: true)
     waiting.withLock { _ = $0.insert("another") }
-    await bench.pass(seconds: 25)
+    await bench.pass(.seconds(25))
     #expect(bench.board.probes.failures.map(\.text) == ["no pod starts on n1: exec format error"])
     runtime.isBroken.replace(by: false)
-    await bench.pass(seconds: 10)
+    await bench.pass(.seconds(10))
     #expect(bench.board.probes.failures.isEmpty)
 
     runtime.isReadOnly.replace(by: true)
-    await bench.pass(seconds: 25)
+    await bench.pass(.seconds(25))
     #expect(bench.board.probes.failures.map(\.text) == ["no pod starts on n1: read-only"])
   }
 }

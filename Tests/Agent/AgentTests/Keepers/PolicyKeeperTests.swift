@@ -70,24 +70,24 @@ struct PolicyKeeperTests {
   func newPod() async throws {
     rules.replace(by: closedPod)
     let bench = start()
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(firewall.isLoaded())
     let pod = try #require(LocalPod(sandbox: "s", uid: "u", device: "veth1", addresses: [.ipv4(9)]))
     async let held: Void = starting.hold(pod, atMost: .seconds(600))
     while rules.value?.knows(pod) != true {
       try await Task.sleep(for: .milliseconds(1))
-      await bench.pass(seconds: 0)
+      await bench.pass(.seconds(0))
     }
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(starting.waiting.isEmpty)
     try await held
     firewall.unload()
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(firewall.isLoaded())
     #expect(firewall.table.value?.contains(#""veth1" : goto sent0"#) == true)
 
     rules.replace(by: NodePolicy())
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(!firewall.isLoaded() && firewall.hasPolicies == false)
   }
 
@@ -98,7 +98,7 @@ struct PolicyKeeperTests {
     firewall.note(hasPolicies: true)
     firewall.table.replace(by: table)
     let bench = start()
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(bench.alerts.first?.hasSuffix("no answer") == true)
     #expect(firewall.table.value?.contains(table ?? "ip saddr 10.244.0.0/16 drop") == true)
   }
@@ -108,11 +108,11 @@ struct PolicyKeeperTests {
     rules.replace(by: closedPod)
     firewall.isBroken.replace(by: true)
     let bench = start()
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(bench.alerts.first?.hasSuffix("no such module") == true)
     #expect(firewall.hasPolicies == true)
     firewall.isBroken.replace(by: false)
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(firewall.isLoaded() && bench.alerts == [])
   }
 
@@ -121,10 +121,10 @@ struct PolicyKeeperTests {
     rules.replace(by: closedPod)
     firewall.isBypassed.replace(by: true)
     let bench = start()
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(bench.alerts.first?.contains("bypassing") == true)
     firewall.isBypassed.replace(by: false)
-    await bench.pass(seconds: 35)
+    await bench.pass(.seconds(35))
     #expect(bench.alerts == [])
   }
 

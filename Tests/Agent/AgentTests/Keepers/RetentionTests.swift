@@ -13,7 +13,7 @@ struct RetentionTests {
   private func bench(_ node: FakeNode, givesWay: Bool) -> KeeperBench {
     node.machine.isCrowded.replace(by: true)
     let keeper = TrashKeeper(
-      folders: VolumeDirectories(node.directory), ages: TrashAges(node.directory),
+      directories: VolumeDirectories(node.directory), ages: TrashAges(node.directory),
       givesWay: { givesWay })
     return KeeperBench([keeper], clock: node.machine.clock)
   }
@@ -28,7 +28,7 @@ struct RetentionTests {
   func week(error: Int64) async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
-      node.machine.clock.error.replace(by: error * 86_400)
+      node.machine.clock.error.replace(by: .seconds(error * 86_400))
       for day in 1...7 {
         await KeeperLaws.settle(bench(node, givesWay: false), rounds: 25)
         let left = try await trash(node)
@@ -44,12 +44,12 @@ struct RetentionTests {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
       let bench = bench(node, givesWay: givesWay)
-      await bench.pass(seconds: 500)
+      await bench.pass(.seconds(500))
       #expect(
         bench.board.alerts.map { $0.fix.hasSuffix("rm -r \(node.directory.volumes)/trash") } == [
           true
         ])
-      await bench.pass(seconds: 200)
+      await bench.pass(.seconds(200))
       let left = try await trash(node)
       #expect(left.count == (givesWay ? 1 : 3) && bench.alerts.isEmpty == givesWay)
       let record = node.machine.text(of: VolumeDirectories(node.directory).record).split(
@@ -77,7 +77,7 @@ struct RetentionTests {
         return Set(names.filter { $0.hasSuffix(".base") })
       }
       let before = try await live(days: 4)
-      node.machine.clock.error.replace(by: 400 * 86_400)
+      node.machine.clock.error.replace(by: .seconds(400 * 86_400))
       if restarts { bench = start() }
       let (soon, late) = try await (live(days: 2), live(days: 14))
       #expect(before.count > 1 && before.isSubset(of: soon) && before.isDisjoint(with: late))

@@ -82,13 +82,13 @@ private struct RolloutBench {
       if name == "n1" { bench.report(1, isReady: false) }
       return .done
     }
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(bench.done.value == ["ask n1"])
     bench.report(1, isReady: true)
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(bench.done.value == ["ask n1", "ask n2"])
     bench.down.replace(by: [])
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(await bench.position?.stage == .finished && !driver.hasTimer)
   }
 
@@ -97,10 +97,10 @@ private struct RolloutBench {
     let bench = RolloutBench(flag)
     let driver = bench.driver { _, _ in .done }
     bench.isLogFull.replace(by: true)
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(driver.alerts == ["on n1, muster cannot go on with the rollout: the log is full"])
     bench.isLogFull.replace(by: false)
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(driver.alerts == [] && bench.done.value == ["ask n1", "ask n2", "ask n3"])
   }
 
@@ -111,12 +111,12 @@ private struct RolloutBench {
       guard name != "n2" else { throw Failure("no") }
       return .done
     }
-    await driver.pass(seconds: 115)
+    await driver.pass(.seconds(115))
     #expect(driver.alerts == [])
-    await driver.pass(seconds: 10)
+    await driver.pass(.seconds(10))
     #expect(driver.alerts == ["the rollout waits, since n2 does not take its turn: no"])
     bench.down.replace(by: ["n2"])
-    await driver.pass(seconds: 1)
+    await driver.pass(.seconds(1))
     #expect(driver.alerts == [])
   }
 
@@ -124,7 +124,7 @@ private struct RolloutBench {
   func takesBack() async {
     let bench = RolloutBench(flag)
     let driver = bench.driver { name, _ in name == "n2" ? .failed(reason: "it ended") : .done }
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(bench.done.value == ["ask n1", "ask n2", "ask n2", "ask n1"])
     let position = await bench.position
     #expect(position?.stage == .aborted && position?.problem == "n2: it ended")
@@ -140,9 +140,9 @@ private struct RolloutBench {
     let driver = bench.driver(podsLeft: "1 pod") {
       $1.isDrained || $0 != "n1" ? .done : .needsDrain
     }
-    await driver.pass(seconds: 290)
+    await driver.pass(.seconds(290))
     #expect(await bench.position?.stage == .running && bench.done.value.last == "drain n1")
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(await bench.position?.stage == (isForced ? .finished : .paused))
   }
 
@@ -154,7 +154,7 @@ private struct RolloutBench {
       guard page == nil else { throw Failure("a webhook refuses") }
       return "second"
     }) { _, _ in .done }
-    await driver.pass(seconds: 30)
+    await driver.pass(.seconds(30))
     #expect(await bench.position?.stage == .paused && bench.done.value == [])
   }
 

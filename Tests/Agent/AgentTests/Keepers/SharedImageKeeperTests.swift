@@ -52,7 +52,7 @@ struct SharedImageKeeperTests {
         architectures: [processor])
     }
     components.set(tarballs.mapValues(\.description))
-    await bench.pass(seconds: 0)
+    await bench.pass(.seconds(0))
     #expect(prerequisites.tarballs.applied == tarballs)
   }
 
@@ -62,11 +62,11 @@ struct SharedImageKeeperTests {
     try await set(["a": 2, "b": 1])
     #expect(importer.images.value == ["a": "a", "b": "a b c"] && bench.board.alerts.first == nil)
     importer.remove("a")
-    await bench.pass(seconds: 60)
+    await bench.pass(.seconds(60))
     #expect(importer.images.value["a"] == "a")
     try await set([:])
     #expect(importer.images.value == [:] && source.files.count == 2)
-    await bench.pass(seconds: 3600)
+    await bench.pass(.seconds(3600))
     #expect(source.files.isEmpty)
   }
 

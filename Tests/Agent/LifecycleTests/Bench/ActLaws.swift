@@ -27,7 +27,7 @@ struct ActLaws: Sendable, CustomStringConvertible {
   let prepare: @Sendable (FakeAgents) async throws -> Command
 
   private struct Run {
-    let site: FakeAgents
+    let agents: FakeAgents
     let command: Command
     let before: [String]
     let error: APIError?
@@ -36,27 +36,28 @@ struct ActLaws: Sendable, CustomStringConvertible {
   private func run(disturbing disturbance: (call: Calls.Call, fault: Calls.Fault)?) async throws
     -> Run
   {
-    let site = FakeAgents(servers: servers, workers: workers)
-    let command = try await prepare(site)
-    let before = site.picture
-    site.calls.begin(disturbing: disturbance)
-    defer { site.calls.end() }
+    let agents = FakeAgents(servers: servers, workers: workers)
+    let command = try await prepare(agents)
+    let before = agents.picture
+    agents.calls.begin(disturbing: disturbance)
+    defer { agents.calls.end() }
     do { try await command() } catch {
-      return Run(site: site, command: command, before: before, error: APIError(describing: error))
+      return Run(
+        agents: agents, command: command, before: before, error: APIError(describing: error))
     }
-    return Run(site: site, command: command, before: before, error: nil)
+    return Run(agents: agents, command: command, before: before, error: nil)
   }
 
   /// Returns the broken laws, and the number of disturbances.
   func check() async throws -> (violations: [String], disturbances: Int) {
     let reference = try await run(disturbing: nil)
-    let goal = reference.site.picture
+    let goal = reference.agents.picture
     if let error = reference.error { return (["fails undisturbed: \(error)"], 0) }
-    guard goal != reference.before, isSafe(reference.site) else { return (["has no effect"], 0) }
+    guard goal != reference.before, isSafe(reference.agents) else { return (["has no effect"], 0) }
 
     var violations: [String] = []
     var disturbances = 0
-    for call in reference.site.calls.made {
+    for call in reference.agents.calls.made {
       for fault in call.faults {
         let found = try await check(call, fault, goal: goal)
         violations += found.map { "\($0), if \(call) \(fault)" }
@@ -73,7 +74,7 @@ struct ActLaws: Sendable, CustomStringConvertible {
     guard let error = left.error else {
       let isNeeded = fault == .keepsFailing && !dispensable.contains { call.name.contains($0) }
       if isNeeded { return ["succeeds without a call that it needs"] }
-      return isDone(left.site, goal) ? [] : ["claims success with \(left.site.picture)"]
+      return isDone(left.agents, goal) ? [] : ["claims success with \(left.agents.picture)"]
     }
 
     var violations: [String] = []
@@ -81,27 +82,27 @@ struct ActLaws: Sendable, CustomStringConvertible {
     if !["muster ", "repeat the command", "again", "--force"].contains(where: text.contains) {
       violations.append("does not say what to type: \(error)")
     }
-    try await left.site.settle()
-    if left.site.picture != left.before, !isDone(left.site, goal), !isHalfway(left.site) {
-      violations.append("stops halfway with \(left.site.picture)")
+    try await left.agents.settle()
+    if left.agents.picture != left.before, !isDone(left.agents, goal), !isHalfway(left.agents) {
+      violations.append("stops halfway with \(left.agents.picture)")
     }
 
     // The operator may be quicker than the agents, so this needs a run that has not settled.
     let repeated = try await run(disturbing: (call, fault))
     var answer = "success"
     do {
-      try await isHalfway(repeated.site) ? advised(repeated.site) : repeated.command()
+      try await isHalfway(repeated.agents) ? advised(repeated.agents) : repeated.command()
     } catch {
       answer = "\(error)"
     }
-    try await repeated.site.settle()
-    if !isDone(repeated.site, goal) {
+    try await repeated.agents.settle()
+    if !isDone(repeated.agents, goal) {
       violations.append("is not finished by a repetition: \(answer)")
     }
     return violations
   }
 
-  private func isDone(_ site: FakeAgents, _ goal: [String]) -> Bool {
-    site.picture == goal && isSafe(site)
+  private func isDone(_ agents: FakeAgents, _ goal: [String]) -> Bool {
+    agents.picture == goal && isSafe(agents)
   }
 }

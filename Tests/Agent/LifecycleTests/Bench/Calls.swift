@@ -16,7 +16,7 @@ final class Calls: ServiceClock {
     case isRepeated
   }
 
-  enum Reach {
+  enum Effect {
     /// It only reads from the node's own machine, or it changes something there.
     case reads, writes
     case crossesNetwork
@@ -26,7 +26,7 @@ final class Calls: ServiceClock {
   struct Call: Equatable, CustomStringConvertible {
     let name: String
     let number: Int
-    let reach: Reach
+    let reach: Effect
 
     var description: String { "call \(number) of \"\(name)\"" }
 
@@ -48,17 +48,17 @@ final class Calls: ServiceClock {
   }
 
   private let state = Shared(State())
-  private let elapsed = Shared<UInt64>(0)
+  private let elapsed = Shared(Duration.zero)
   /// The ids of commands have the real time.
   private let start = Timestamp.now
 
   var made: [Call] { state.value.made }
-  var now: UInt64 { elapsed.value }
-  var wall: Timestamp { Timestamp(milliseconds: start.milliseconds + Int64(now / 1_000_000)) }
+  var now: Instant { .zero + elapsed.value }
+  var wall: Timestamp { start + elapsed.value }
 
   func sleep(_ duration: Duration) async -> Bool {
     // As on a busy machine, short pauses take longer. That spares the runs most of their polling.
-    elapsed.withLock { $0 += max(duration, .seconds(1.5)).nanoseconds }
+    elapsed.withLock { $0 += max(duration, .seconds(1.5)) }
     await Task.yield()
     return !Task.isCancelled
   }
@@ -72,7 +72,7 @@ final class Calls: ServiceClock {
   func end() { state.withLock { $0.isRecording = false } }
 
   /// Makes a call to the node's own machine.
-  func local<Value>(_ name: String, _ reach: Reach = .reads, _ effect: () throws -> Value) throws
+  func local<Value>(_ name: String, _ reach: Effect = .reads, _ effect: () throws -> Value) throws
     -> Value
   {
     guard let fault = note(name, reach) else { return try effect() }
@@ -97,7 +97,7 @@ final class Calls: ServiceClock {
     throw Failure("it did not answer in time", .timedOut)
   }
 
-  private func note(_ name: String, _ reach: Reach) -> Fault? {
+  private func note(_ name: String, _ reach: Effect) -> Fault? {
     state.withLock { state in
       guard state.isRecording else { return nil }
       let number = state.counts[name, default: 0] + 1

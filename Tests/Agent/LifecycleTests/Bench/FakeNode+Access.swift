@@ -19,7 +19,7 @@ extension FakeNode: JoinAccess {
 
   func fetchCertificate(of connection: JoinString) async throws -> ServerCertificate {
     try await calls.remote("\(name) fetches a certificate", timeout: .seconds(5)) {
-      let server = try site.machine(at: Address(parsing: connection.address))
+      let server = try agents.machine(at: Address(parsing: connection.address))
       return ServerCertificate(der: [], key: server.key, isOwn: server.key == key)
     }
   }
@@ -81,13 +81,13 @@ extension FakeNode: AdmissionAccess {
 }
 
 extension FakeNode: LeaveAccess {
-  var hasAuthorityKey: Bool { true }
+  var hasCAKey: Bool { true }
   var hasRemovedPods: Bool { true }
   var hasVolumes: Bool { false }
 
   func drain(_ name: String, within limit: Duration) async -> DepartureDrain? {
     guard let address = log.cluster.node(named: name)?.record.endpoints.cluster,
-      let machine = try? site.machine(at: address)
+      let machine = try? agents.machine(at: address)
     else { return nil }
     machine.state.withLock { $0.isCordoned = true }
     return DepartureDrain(summary: "\(name) was drained.") {
@@ -99,7 +99,7 @@ extension FakeNode: LeaveAccess {
 
   /// An image takes one more question to arrive.
   func takeOver(from id: NodeID, fetches: Bool) async throws -> [String: String] {
-    let lacking = site[Int(id.rawValue)].state.value.images.subtracting(state.value.images)
+    let lacking = agents[Int(id.rawValue)].state.value.images.subtracting(state.value.images)
     return try calls.local("\(name) takes over", .writes) {
       if fetches { state.withLock { $0.images.formUnion(lacking) } }
       return Dictionary(uniqueKeysWithValues: lacking.map { ($0, "\(name) is fetching it") })
@@ -151,24 +151,24 @@ extension FakeNode: RecoveryAccess {
 
   func tail() async throws -> Cluster { try calls.local("\(name) reads its log") { log.cluster } }
 
-  func holdings() async throws -> NodeInventory {
-    var holdings = NodeInventory(
+  func inventory() async throws -> NodeInventory {
+    var inventory = NodeInventory(
       incarnation: max(log.cluster.incarnation, file.promisedIncarnation ?? 0))
-    holdings.hasLeader = log.hasQuorum
-    holdings.log = NodeInventory.LogEnd(term: log.cluster.term, index: log.cluster.lastIndex)
-    return try calls.local("\(name) looks at what it has") { holdings }
+    inventory.hasLeader = log.hasQuorum
+    inventory.log = NodeInventory.LogEnd(term: log.cluster.term, index: log.cluster.lastIndex)
+    return try calls.local("\(name) looks at what it has") { inventory }
   }
 
   func hasEvent(_ event: NodeInventory.HeldEvent) throws -> Bool { true }
   func lastRevision() async -> UInt64? { nil }
-  func lackOfRoom() -> String? { nil }
+  func spaceProblem() -> String? { nil }
 }
 
 extension FakeNode: RolloutAccess {
   /// The setting that the tests change.
   static let flag = "kubelet.max-pods"
 
-  func programFolder() async -> String? { nil }
+  func programDirectory() async -> String? { nil }
   func outdated(_ request: Request) async throws -> Refusal? { nil }
   func storeNewSecretsKey() throws -> String { throw Failure("the bench has no keys") }
   func drainWarnings(about members: [Member]) async -> [String] { [] }

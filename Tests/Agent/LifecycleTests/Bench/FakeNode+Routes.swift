@@ -24,7 +24,7 @@ extension FakeNode: NodeCaller {
     return try await calls.remote(
       "\(name) sends \(route.path) to \(address.host)", timeout: timeout
     ) {
-      let server = try site.machine(at: address)
+      let server = try agents.machine(at: address)
       do { return try await server.serve(route.path, query, body, from: self) } catch {
         throw APIError(describing: error)
       }
@@ -48,10 +48,10 @@ extension FakeNode: NodeCaller {
     case API.checkRollout.path:
       let plan = try JSON.decode(RolloutPlan.self, body)
       return Array(try await checkOwnTurn(in: plan, withFiles: query.flag(.withFiles)).utf8)
-    case API.standing.path: return try JSON.encode(log.standing(of: client))
+    case API.membershipState.path: return try JSON.encode(log.membership(of: client))
     case API.role.path: return try JSON.encode(roleAnswer())
-    case API.holdings.path: return try JSON.encode(await holdings())
-    case API.inviteLostNode.path: return Array(site.connectionString(at: self).utf8)
+    case API.holdings.path: return try JSON.encode(await inventory())
+    case API.inviteLostNode.path: return Array(agents.connectionString(at: self).utf8)
     case API.arbiter.path: try await RoleOperation(self).setArbiter(query.flag(.on))
     case API.withdraw.path: await setAPIServer(isWithdrawn: query.flag(.on))
     case API.promise.path: try await RecoverOperation(self).promise(query[.incarnation] ?? 0)

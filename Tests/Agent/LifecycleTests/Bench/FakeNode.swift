@@ -25,7 +25,7 @@ final class FakeNode: ActingNode, IntentStore {
     var hasAllPrograms = false
   }
 
-  unowned let site: FakeAgents
+  unowned let agents: FakeAgents
   let settings: AgentSettings
   let state: Shared<State>
   let changes = ChangeLock(raising: VersionSignal())
@@ -33,16 +33,16 @@ final class FakeNode: ActingNode, IntentStore {
   let isStopping = false
   let reportedDeparture: NodeFile.DepartureRecord? = nil
 
-  init(number: Int, at site: FakeAgents) {
+  init(number: Int, at agents: FakeAgents) {
     let host = Host.ipv4(0x0a00_0000 + UInt32(number))
-    self.site = site
+    self.agents = agents
     settings = AgentSettings(
       dataDirectory: DataDirectory("/nowhere"), name: "n\(number)", address: host, listen: host,
       extraAddresses: [], clusterPort: 25000, datastorePort: 19001, apiserverPort: 16443)
     var file = NodeFile(firstNodeWith: settings)
     file.cluster = ClusterID(UInt64(number)).description
     file.node = NodeID(UInt64(number)).description
-    state = Shared(Self.alone(with: file, settings, clock: site.calls))
+    state = Shared(Self.alone(with: file, settings, clock: agents.calls))
   }
 
   private static func alone(with file: NodeFile, _ settings: AgentSettings, clock: Calls) -> State {
@@ -64,7 +64,7 @@ final class FakeNode: ActingNode, IntentStore {
       endpoints: settings.endpoints(for: role), key: key, failureDomain: "1", version: version)
   }
 
-  var calls: Calls { site.calls }
+  var calls: Calls { agents.calls }
   var log: FakeLog { state.value.log }
   var id: NodeID { record(as: .worker).id }
 
@@ -130,7 +130,7 @@ final class FakeNode: ActingNode, IntentStore {
   var intents: any IntentStore { self }
   var caller: any NodeCaller { self }
 
-  var standing: Standing {
+  var phase: NodePhase {
     if let departure = file.departed { return .departed(departure) }
     return file.role == .worker
       ? .worker(FakeWorker(node: self)) : .controlPlane(FakeReplica(node: self, log: log))
@@ -145,7 +145,7 @@ final class FakeNode: ActingNode, IntentStore {
 
   func probe(_ key: Digest, at address: Address) async throws {
     try await calls.remote("\(name) probes \(address)", timeout: .seconds(2)) {
-      guard try site.machine(at: address).key == key else {
+      guard try agents.machine(at: address).key == key else {
         throw Failure("it has another key", .identity)
       }
     }
@@ -177,12 +177,12 @@ final class FakeNode: ActingNode, IntentStore {
     switch change {
     case .join(let intent, _):
       let connection = try JoinString(parsing: intent.connection)
-      let server = try site.machine(at: Address(parsing: connection.address))
+      let server = try agents.machine(at: Address(parsing: connection.address))
       state.withLock { $0.log = server.log }
     case .recovery(let recovered): recover(with: recovered.envelope)
     default: break
     }
-    site.followLog()
+    agents.followLog()
   }
 
   /// Continues a copy of the log. The followers change to it, and the lost nodes keep the old one.
@@ -192,7 +192,7 @@ final class FakeNode: ActingNode, IntentStore {
     new.append(envelope, term: log.cluster.term + 1)
     new.elect(id)
     for survivor in [id] + event.followers {
-      site[Int(survivor.rawValue)].state.withLock { $0.log = new }
+      agents[Int(survivor.rawValue)].state.withLock { $0.log = new }
     }
   }
 

@@ -65,22 +65,22 @@ struct FakeWorker: WorkerLink {
     try await node.askLeader(request, timeout: timeout)
   }
 
-  func ownStanding() async throws -> SelfAnswer { node.log.standing(of: node) }
+  func ownMembership() async throws -> SelfAnswer { node.log.membership(of: node) }
 }
 
 extension FakeLog {
-  func standing(of node: FakeNode) -> SelfAnswer {
-    let standing: SelfAnswer.Standing? = cluster.node(node.id).map {
+  func membership(of node: FakeNode) -> SelfAnswer {
+    let state: SelfAnswer.MembershipState? = cluster.node(node.id).map {
       $0.isActive ? .member : .departed
     }
-    return SelfAnswer(standing: standing ?? .unknown, cluster: cluster.id.description)
+    return SelfAnswer(standing: state ?? .unknown, cluster: cluster.id.description)
   }
 }
 
 extension FakeNode {
   func askLeader(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
     try await calls.remote("\(name) asks the leader", timeout: timeout) {
-      defer { site.followLog() }
+      defer { agents.followLog() }
       return log.submit(request)
     }
   }

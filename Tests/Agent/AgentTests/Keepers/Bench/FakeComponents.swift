@@ -36,13 +36,13 @@ final class FakeComponents: ComponentAccess {
     changes.raise()
   }
 
-  var probeDemand: ProbeTargets? { ProbeTargets(hasNetwork: triesNetwork.value) }
+  var probeTargets: ProbeTargets? { ProbeTargets(hasNetwork: triesNetwork.value) }
   var wantedTarballs: [String: Tarball]? { settings.value.map(Tarball.all) }
 
-  var networkDemand: NetworkRequirements {
+  var networkRequirements: NetworkRequirements {
     var records = ComponentRecords(settings: [.kubelet: settings.value ?? [:]])
     if settings.value == nil { records.forgetReleaseAndSettings() }
     return NetworkRequirements(
-      records: records, folder: node.directory.path + "/bin", isManaged: true)
+      records: records, programDirectory: node.directory.path + "/bin", isManaged: true)
   }
 }

@@ -3,8 +3,8 @@ import Foundation
 import Membership
 import Platform
 
-/// A machine in a temporary folder, on which a test can disturb any call. Paths outside that folder
-/// lead into it, and programs are `FakePrograms`.
+/// A machine in a temporary directory, on which a test can disturb any call. Paths outside that
+/// directory lead into it, and programs are `FakePrograms`.
 final class FakeMachine: MachineAccess {
   enum Fault: CaseIterable {
     case fails, hangs
@@ -145,7 +145,7 @@ final class FakeMachine: MachineAccess {
     var state = facts.value
     var open = [""]
     while let name = open.popLast() {
-      guard FileStatus(base + name)?.kind != .folder else {
+      guard FileStatus(base + name)?.kind != .directory else {
         do { open += try PathReader.names(in: base + name).map { "\(name)/\($0)" } } catch {
           state[name] = "\(error)"
         }

@@ -77,22 +77,22 @@ extension FakeNode {
     let store = ProgramStore(directory)
     for patch in 1...2 {
       let set = try #require(ProgramSet("1.34.\(patch) amd64 runc=\(Digest(words: [1, 2, 3, 4]))"))
-      let list = store.folder(of: set) + "/list"
+      let list = store.path(of: set) + "/list"
       try machine.write("\(set)", to: list)
       try FileManager.default.setAttributes(
         [.modificationDate: Date(timeIntervalSince1970: Double(patch))], ofItemAtPath: list)
-      try directory.usePrograms(store.folder(of: set))
+      try directory.usePrograms(store.path(of: set))
     }
   }
 
   private func addVolumes() throws {
     let now = BenchClock.start.milliseconds / 1000
     // The date in the name of pvc-3 is that of a machine without a clock.
-    for folder in [
+    for volumePath in [
       "pvc-1", "trash/pvc-2.5", "trash/pvc-3.9", "trash/pvc-4.\(now)", "work/left",
       "transfers/pvc-1.5/data",
     ] {
-      try machine.write("precious", to: "/data-volumes/\(folder)/row")
+      try machine.write("precious", to: "/data-volumes/\(volumePath)/row")
     }
     try machine.write(
       #"{"\#(directory.volumes)/trash/pvc-2.5": 604800}"#, to: "/data/trash-ages.json")

@@ -72,7 +72,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   func isLeading() -> Bool { true }
   func actor(ofEvent index: UInt64) -> String { "ann" }
   func settingFile(_ digest: Digest) throws -> [UInt8] { throw Failure("no such file") }
-  func beginKubernetes(from folder: String) {}
+  func beginKubernetes(from directory: String) {}
 
   func cluster() async -> Cluster {
     var cluster = await log.cluster()

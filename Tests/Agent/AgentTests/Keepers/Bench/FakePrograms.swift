@@ -35,7 +35,7 @@ struct FakePrograms {
   }
 
   func run() async -> ProgramOutput {
-    if options.inputPipe != nil, name == "exe" { return await receiveFolder() }
+    if options.inputPipe != nil, name == "exe" { return await receiveDirectory() }
     if options.inputPipe != nil { return await SystemAccess().run(words, options) }
     options.onStart(0)
     // The watchdog of a pause.
@@ -79,8 +79,8 @@ struct FakePrograms {
     return ""
   }
 
-  /// Here, the changes of a folder are the text of its one file.
-  private func receiveFolder() async -> ProgramOutput {
+  /// Here, the changes of a directory are the text of its one file.
+  private func receiveDirectory() async -> ProgramOutput {
     let script = "mkdir -p data && cat >data/row"
     return await SystemAccess().run(["sh", "-c", script], options)
   }
@@ -125,7 +125,7 @@ struct FakePrograms {
   private func restic() throws -> String {
     if words.contains("backup") {
       self["draft"] = machine.text(
-        of: "\(options.bulkFolder ?? "")/\(operands[0])" + (last == "pvc-1" ? "/row" : ""))
+        of: "\(options.bulkDirectory ?? "")/\(operands[0])" + (last == "pvc-1" ? "/row" : ""))
       return #"{"snapshot_id": "1"}"# + "\n"
     }
     if words.contains("snapshots") { return #"[{"id": "0", "time": "2020-01-01T00:00:00Z"}]"# }

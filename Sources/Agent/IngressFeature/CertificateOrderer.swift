@@ -23,7 +23,7 @@ package struct CertificateOrderer: FeatureOperation {
   private static let limit = Duration.seconds(1800)
   private static let trialLimit = Duration.seconds(30)
   private static let routeLimit = Duration.seconds(30)
-  /// A certificate that is dropped has still used up the authority's limits.
+  /// A certificate that is dropped has still used up the CA's limits.
   private static let storingLimit = Duration.seconds(300)
 
   package let agent: any NodeAccess
@@ -34,7 +34,7 @@ package struct CertificateOrderer: FeatureOperation {
   package func run(_ order: CertificateOrder, in setup: KubernetesSetup) async -> OrderOutcome {
     let id = hex(Random.bytes(16))
     var lego = Lego(
-      order: order, email: setup[\.acmeEmail] ?? "", folder: "\(directory.orders)/\(id)")
+      order: order, email: setup[\.acmeEmail] ?? "", workingDirectory: "\(directory.orders)/\(id)")
     var outcome = OrderOutcome(.nothing)
     do {
       let program = try await ToolDistributor(agent).program(.lego)
@@ -66,14 +66,14 @@ package struct CertificateOrderer: FeatureOperation {
   }
 
   /// Has lego start the DNS provider of some settings, which would otherwise fail only at the next
-  /// renewal. The authority gets no order.
+  /// renewal. The CA gets no order.
   /// - Returns: notes for the operator.
   /// - Throws: why it does not start.
   package func checkProvider(of setup: KubernetesSetup, program: String) async throws -> [String] {
     guard let provider = setup[\.acmeDNS], let email = setup[\.acmeEmail] else { return [] }
     let id = hex(Random.bytes(16))
     let order = CertificateOrder.trial(at: setup.acmeDirectory)
-    var lego = Lego(order: order, email: email, folder: "\(directory.orders)/\(id)")
+    var lego = Lego(order: order, email: email, workingDirectory: "\(directory.orders)/\(id)")
     var options = try await prepare(&lego, setup)
     options.limit = Self.trialLimit
     let arguments = lego.arguments(setup, webRoot: directory.webRoot, acceptsTerms: false)
@@ -96,8 +96,9 @@ package struct CertificateOrderer: FeatureOperation {
     var options = ProgramOptions(limit: Self.limit, inheritsEnvironment: true)
     options.variables = lego.variables
     if let digest = setup[\.acmeCA] {
-      try directory.write(try await agent.settingFile(digest), to: lego.folder + "/ca.crt")
-      options.variables["LEGO_CA_CERTIFICATES"] = lego.folder + "/ca.crt"
+      try directory.write(
+        try await agent.settingFile(digest), to: lego.workingDirectory + "/ca.crt")
+      options.variables["LEGO_CA_CERTIFICATES"] = lego.workingDirectory + "/ca.crt"
     }
     return options
   }
@@ -116,10 +117,10 @@ package struct CertificateOrderer: FeatureOperation {
     return Array(key)
   }
 
-  /// Tries a challenge of its own through the ingress, since the authority counts each failure.
+  /// Tries a challenge of its own through the ingress, since the CA counts each failure.
   private func awaitRoute(of host: String, token: String) async throws {
     try directory.write(Array(token.utf8), to: directory.challenge(token))
-    let deadline = agent.clock.time + Self.routeLimit
+    let deadline = agent.clock.now + Self.routeLimit
     var problem = "the ingress has no address"
     repeat {
       for service in try await agent.kubernetes.list(CertificateOrder.ingress) {
@@ -138,7 +139,7 @@ package struct CertificateOrderer: FeatureOperation {
             answer.code == 0 ? "another route answers" : String(answer.errors.prefix { $0 != "\n" })
         }
       }
-    } while await agent.clock.sleep(.milliseconds(500)) && agent.clock.time < deadline
+    } while await agent.clock.sleep(.milliseconds(500)) && agent.clock.now < deadline
     throw Failure(
       "the ingress does not pass the challenge on to \(settings.clusterAddress): \(problem)")
   }
@@ -154,7 +155,7 @@ package struct CertificateOrderer: FeatureOperation {
     let data = [
       "tls.crt": Data(chain).base64EncodedString(), "tls.key": Data(key).base64EncodedString(),
     ]
-    let deadline = agent.clock.time + Self.storingLimit
+    let deadline = agent.clock.now + Self.storingLimit
     var problem = "others keep changing it"
     repeat {
       do {
@@ -168,17 +169,19 @@ package struct CertificateOrderer: FeatureOperation {
         problem = "\(error)"
         if (error as? RefusedRequest)?.mayPass == false { break }
       }
-    } while await agent.clock.sleep(.milliseconds(250)) && agent.clock.time < deadline
+    } while await agent.clock.sleep(.milliseconds(250)) && agent.clock.now < deadline
     throw Failure("the Secret \(order.secret) cannot be written: \(problem)")
   }
 
   /// Deletes the files of an order, and those that a crash has left.
   private func sweep(_ id: String) async throws {
-    let oldest = agent.clock.wall.milliseconds / 1000 - 2 * Self.limit.components.seconds
-    for folder in [directory.orders, directory.challenge("")] {
-      for name in try await LocalMachine.names(in: folder) {
-        let time = try await LocalMachine.status(of: "\(folder)/\(name)")?.seconds ?? .max
-        if name == id || time < oldest { try directory.removeTree("\(folder)/\(name)") }
+    let oldest = agent.clock.wall - Self.limit * 2
+    for parent in [directory.orders, directory.challenge("")] {
+      for name in try await LocalMachine.names(in: parent) {
+        let time = try await LocalMachine.status(of: "\(parent)/\(name)")?.modified
+        if name == id || time.map({ $0.seconds < oldest.seconds }) == true {
+          try directory.removeTree("\(parent)/\(name)")
+        }
       }
     }
   }

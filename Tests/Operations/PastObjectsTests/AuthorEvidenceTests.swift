@@ -7,18 +7,18 @@ import Testing
 @testable import ObjectArchive
 
 @Suite("When a change happened, and who made it")
-struct TestimonyTests {
-  private func stamped(by testimonies: [AuthorEvidence?]) throws -> ObjectChange {
+struct AuthorEvidenceTests {
+  private func stamped(by answers: [AuthorEvidence?]) throws -> ObjectChange {
     var store = try Store()
     try store.set("pods/a/x", object("x"))
-    let witnesses = testimonies.map { NodeEvidence($0.map { [$0, $0] }, at: time(100)) }
+    let evidence = answers.map { NodeEvidence($0.map { [$0, $0] }, at: time(100)) }
     return try ChangeBatch(of: store, after: 1, upTo: 2)
-      .block(after: Extent(baseAt: .init(1, 1), time: time(5)), by: witnesses, at: time(100))
+      .block(after: Extent(baseAt: .init(1, 1), time: time(5)), by: evidence, at: time(100))
       .changes[0]
   }
 
   @Test("The first node that applied it gives the time, and an author is never a guess")
-  func witnesses() throws {
+  func earliestNode() throws {
     let ann = AuthorEvidence(age: 2_000_000, users: ["ann"])
     let early = AuthorEvidence(age: 9_000_000)
     #expect(try stamped(by: [ann, early]).time == time(91))
@@ -32,11 +32,12 @@ struct TestimonyTests {
   @Test("A node knows no time for what it caught up with, and remembers a bounded past")
   func appliedTimes() {
     var times = AppliedTimes()
-    times.note(5, at: 1_000_000_000)
+    times.note(5, at: .zero + .seconds(1))
     times.begin(at: 5)
-    for second: UInt64 in 2...2000 { times.note(second * 3, at: second * 1_000_000_000) }
-    #expect([5, 7, 5999, 6001].map(times.time) == [nil, nil, 2_000_000_000_000, nil])
-    #expect(times.revision(at: 1_999_500_000_000) == 5997)
+    for second: UInt64 in 2...2000 { times.note(second * 3, at: .zero + .seconds(second)) }
+    let last = Instant.zero + .seconds(2000)
+    #expect([5, 7, 5999, 6001].map(times.time) == [nil, nil, last, nil])
+    #expect(times.revision(at: last - .milliseconds(500)) == 5997)
   }
 
   @Test("Only a request that could have made the change counts")

@@ -7,7 +7,7 @@ import Testing
 @testable import Volumes
 
 @Suite("The copy for a backup is only a cache", .timeLimit(.minutes(5)))
-struct StandingCopyTests {
+struct PersistentCopyTests {
   private static let row = "/data-volumes/copies/pvc-1/pvc-1/row"
 
   @Test("When bytes or inodes run short, its job ends and it is deleted", arguments: [true, false])

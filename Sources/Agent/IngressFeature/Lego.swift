@@ -10,18 +10,19 @@ struct Lego {
   let order: CertificateOrder
   let email: String
   /// Has its files, and goes after the order.
-  let folder: String
+  let workingDirectory: String
   /// The operator's credentials.
   var variables: [String: String] = [:]
 
-  /// lego finds the account of this key at the authority, or opens one.
+  /// lego finds the account of this key at the CA, or opens one.
   var accountKey: String {
     let host = order.directory.split(separator: "/").dropFirst().first ?? ""
-    return "\(folder)/accounts/\(host.replacing(":", with: "_"))/\(email)/keys/\(email).key"
+    return
+      "\(workingDirectory)/accounts/\(host.replacing(":", with: "_"))/\(email)/keys/\(email).key"
   }
 
   /// Returns the path of the `crt` or the `key` that it writes.
-  func result(_ kind: String) -> String { "\(folder)/certificates/site.\(kind)" }
+  func result(_ kind: String) -> String { "\(workingDirectory)/certificates/site.\(kind)" }
 
   /// - Parameter acceptsTerms: without this, lego starts its provider, asks about the terms of
   ///   service, and ends before it opens an account.
@@ -32,14 +33,14 @@ struct Lego {
       challenge = ["--dns=\(provider)"] + setup[\.acmeResolvers].map { "--dns.resolvers=\($0)" }
     }
     let common = [
-      "--email=\(email)", "--server=\(order.directory)", "--path=\(folder)",
+      "--email=\(email)", "--server=\(order.directory)", "--path=\(workingDirectory)",
       "--filename=site", "--cert.timeout=120",
     ]
     let terms = acceptsTerms ? ["--accept-tos"] : []
     return terms + common + challenge + order.names.map { "--domains=\($0)" } + ["run"]
   }
 
-  /// Returns whether lego has met a limit of the authority. It would then sleep until that ends.
+  /// Returns whether lego has met a limit of the CA. It would then sleep until that ends.
   static func isRateLimited(_ errors: [UInt8]) -> Bool {
     guard errors.last == UInt8(ascii: "\n") else { return false }
     let last = String(decoding: errors.suffix(4096), as: UTF8.self).split(separator: "\n").last
@@ -103,7 +104,7 @@ struct Lego {
         message[$0.upperBound...].prefix(19).replacing(" ", with: "T") + "Z"
       }
       outcome.retryAfter =
-        date.flatMap { Timestamp(rfc3339: $0) }.map { $0.milliseconds / 1000 } ?? order.time + 3600
+        date.flatMap { Timestamp(rfc3339: $0) } ?? order.time + .seconds(3600)
       outcome.blamed = []
     }
     return outcome

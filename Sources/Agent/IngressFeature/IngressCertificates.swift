@@ -12,7 +12,8 @@ package import NodeKit
 import PlainText
 import Platform
 
-/// The certificates for Ingresses. `CertificateController` decides, and `CertificateOrderer` is its job.
+/// The certificates for Ingresses. `CertificateController` decides, and `CertificateOrderer` is its
+/// job.
 package struct IngressCertificates: Sendable {
   private let agent: any NodeAccess
 
@@ -28,7 +29,7 @@ package struct IngressCertificates: Sendable {
 
   /// Returns when the certificate in a Secret is valid; nil if it has none that can be read.
   func validity(ofSecret name: String, in namespace: String) async throws
-    -> ClosedRange<Int64>?
+    -> ClosedRange<Timestamp>?
   {
     let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
     guard let chain = secret?.data["tls.crt"].flatMap({ Data(base64Encoded: $0) }) else {
@@ -37,7 +38,7 @@ package struct IngressCertificates: Sendable {
     return try? CertificateDates.validity(ofLeafInPEM: String(decoding: chain, as: UTF8.self))
   }
 
-  /// Returns a note about the certificates that a change of the authority replaces.
+  /// Returns a note about the certificates that a change of the CA replaces.
   package func replacements(from old: KubernetesSetup, to new: KubernetesSetup) async throws
     -> [String]
   {
@@ -51,7 +52,7 @@ package struct IngressCertificates: Sendable {
     ]
   }
 
-  /// Asks the authority of some settings for its directory.
+  /// Asks the CA of some settings for its directory.
   /// - Returns: a sentence about the terms that the settings accept.
   package func terms(of setup: KubernetesSetup) async throws -> String {
     var command = [
@@ -88,7 +89,7 @@ package struct IngressCertificates: Sendable {
 }
 
 extension DataDirectory {
-  /// Has a folder for each order that runs.
+  /// Has a directory for each order that runs.
   var orders: String { Self.absolute(path) + "/acme/orders" }
   var webRoot: String { Self.absolute(path) + "/acme/web" }
 
