@@ -12,6 +12,14 @@ let settings: [SwiftSetting] = [
   .treatAllWarnings(as: .error),
 ]
 
+let hashTrees = Target.Dependency.product(name: "HashTreeCollections", package: "swift-collections")
+let deques = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
+let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
+
+func library(_ name: String, _ uses: [Target.Dependency] = [], exclude: [String] = []) -> Target {
+  .target(name: name, dependencies: uses, exclude: exclude, swiftSettings: settings)
+}
+
 let package = Package(
   name: "optimised-tests",
   platforms: [.macOS(.v15)],
@@ -20,80 +28,29 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-protobuf.git", from: "1.39.0", traits: []),
   ],
   targets: [
-    .target(name: "Raft", swiftSettings: settings),
-    .target(name: "PlainText", swiftSettings: settings),
-    .target(
-      name: "Membership",
-      dependencies: [
-        "PlainText", .product(name: "HashTreeCollections", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
-    .target(name: "Datastore", swiftSettings: settings),
-    .target(
-      name: "Schema",
-      dependencies: [
-        "Membership", "Raft", .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-      ],
-      exclude: ["Protos"], swiftSettings: settings),
-    .target(
-      name: "Replication",
-      dependencies: [
-        "Raft", "Membership", "Projections", "Schema", "Datastore",
-        .product(name: "DequeModule", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "KubernetesObjects",
-      dependencies: [
-        "PlainText", .product(name: "HashTreeCollections", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "NetworkPolicies", dependencies: ["KubernetesObjects", "Membership"],
-      swiftSettings: settings),
-    .target(name: "TraefikReports", dependencies: ["PlainText"], swiftSettings: settings),
-    .target(
-      name: "IngressRules", dependencies: ["KubernetesObjects", "Membership", "TraefikReports"],
-      swiftSettings: settings),
-    .target(
-      name: "Controllers",
-      dependencies: [
-        "IngressRules", "KubernetesObjects", "Membership", "NetworkPolicies", "Projections",
-        "Replication", "TraefikReports",
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Simulator",
-      dependencies: [
-        "Controllers", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
-        "Projections", "Raft", "Replication", "Schema",
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "FailoverSimulator",
-      dependencies: [
-        "Controllers", "KubernetesObjects", "Membership", "Raft", "Replication", "Simulator",
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Scenarios",
-      dependencies: ["Membership", "Raft", "Replication", "Schema", "Simulator"],
-      swiftSettings: settings),
+    library("Raft"),
+    library("PlainText"),
+    library("Basics", ["PlainText"]),
+    library("Membership", ["Basics", hashTrees]),
+    library("Projections", ["Membership"]),
+    library("Datastore", ["Basics"]),
+    library("Schema", ["Membership", "Raft", protobuf], exclude: ["Protos"]),
+    library("Replication", ["Datastore", "Projections", "Schema", deques]),
+    library("KubernetesObjects", ["Basics", hashTrees]),
+    library("TraefikReports", ["Basics"]),
+    library("ControllerKit", ["KubernetesObjects", "Replication", "TraefikReports"]),
+    library("VolumeRules", ["ControllerKit"]),
+    library("NodeControllers", ["VolumeRules"]),
+    library("Linearizability"),
+    library("Simulator", ["Linearizability", "VolumeRules"]),
+    library("FailoverSimulator", ["NodeControllers", "Simulator"]),
+    library("Scenarios", ["Simulator"]),
     .executableTarget(
-      name: "muster-sim", dependencies: ["FailoverSimulator", "Raft", "Scenarios", "Simulator"],
-      swiftSettings: settings),
-    .target(name: "Linearizability", swiftSettings: settings),
-    .testTarget(
-      name: "DatastoreTests", dependencies: ["Datastore", "Raft", "Replication", "Simulator"],
-      swiftSettings: settings),
+      name: "muster-sim", dependencies: ["FailoverSimulator", "Scenarios"], swiftSettings: settings),
+    .testTarget(name: "DatastoreTests", dependencies: ["Simulator"], swiftSettings: settings),
     .testTarget(name: "MembershipTests", dependencies: ["Membership"], swiftSettings: settings),
     .testTarget(
-      name: "SimulationTests",
-      dependencies: [
-        "FailoverSimulator", "Linearizability", "Membership", "Raft", "Replication", "Scenarios",
-        "Schema", "Simulator",
-      ],
+      name: "SimulationTests", dependencies: ["FailoverSimulator", "Scenarios"],
       swiftSettings: settings),
   ]
 )

@@ -45,7 +45,7 @@ extension Program {
             [
               "--silent", "--show-error", "--cacert", node.data + "/kubernetes/ca.crt",
               "https://\(node.address):16443/livez",
-            ], node.folder
+            ], node.directory
           ).result()
           #expect(outcome.out == "ok", "\(node.name): \(outcome)")
         }

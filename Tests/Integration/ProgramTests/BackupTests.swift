@@ -21,7 +21,7 @@ extension Program {
     private func restore(
       _ file: String, on node: Node, _ flags: String...
     ) async throws -> CommandResult {
-      let keyFile = node.folder.path + "/key"
+      let keyFile = node.directory.path + "/key"
       try write(key, to: keyFile)
       return try await node.run(
         ["restore", file, "--key-file", keyFile, "--name", node.name] + flags)
@@ -57,7 +57,7 @@ extension Program {
         for name in own + ["components/derived"] {
           try write("#!/bin/sh\n# \(name)\n", to: "\(old.data)/\(name)", mode: 0o700)
         }
-        let file = sandbox.folder.path + "/cluster.backup"
+        let file = sandbox.directory.path + "/cluster.backup"
         #expect(try await old.run("backup", file).code == 2)
         #expect(try await worker.run("backup", file).code == 6)
         try await old.succeed("backup", file, "--key-file", "-", input: key)
@@ -110,7 +110,7 @@ extension Program {
         try await fill(old)
         let objects = try await contents(old).records
         old.kill()
-        let url = sandbox.folder.appending(path: "cluster.backup")
+        let url = sandbox.directory.appending(path: "cluster.backup")
         try await old.succeed("backup", url.path, "--key-file", "-", input: key)
         var bytes = try Data(contentsOf: url)
         // The first copy of everything and the first objects, some in the middle, and the end of
@@ -132,10 +132,10 @@ extension Program {
         try await new.start()
         let isRest = try await contents(new).records == Array(objects[5..<15] + objects[20...])
         #expect(isRest)
-        let authority = "/kubernetes/ca.key"
+        let ca = "/kubernetes/ca.key"
         #expect(
           FileManager.default.contentsEqual(
-            atPath: old.data + authority, andPath: new.data + authority))
+            atPath: old.data + ca, andPath: new.data + ca))
       }
     }
 
@@ -146,7 +146,7 @@ extension Program {
         try await fill(old)
         try write("--node-ip=\(old.address)\n", to: old.data + "/args/kubelet")
         try await old.succeed("kubernetes", "rotate-ca")
-        let file = sandbox.folder.path + "/cluster.backup"
+        let file = sandbox.directory.path + "/cluster.backup"
         try await old.succeed("backup", file, "--key-file", "-", input: key)
         old.kill()
 
@@ -183,19 +183,19 @@ extension Program {
         let nodes = try await sandbox.startCluster(2)
         try await fill(nodes[0])
         _ = try await contents(nodes[1])
-        let folder = sandbox.folder.path + "/a\u{1b}[31m"
+        let directory = sandbox.directory.path + "/a\u{1b}[31m"
         try write(key, to: nodes[1].data + "/backup.key")
-        try write("", to: folder + "/mine")
-        try await nodes[1].succeed("backup", folder)
+        try write("", to: directory + "/mine")
+        try await nodes[1].succeed("backup", directory)
         #expect(try await nodes[1].succeed("status").contains("backup: the newest is"))
         nodes[0].kill()
-        let result = try await nodes[1].run("backup", folder, "--keep", "1")
+        let result = try await nodes[1].run("backup", directory, "--keep", "1")
         #expect(result.code == 8 && !result.err.contains("\u{1b}"), "\(result)")
         #expect(try await nodes[1].succeed("status").contains("may lack changes"))
         #expect(try await nodes[1].run("doctor", "--check", "BAK-01").out.hasPrefix("warn"))
-        let names = try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory).sorted()
         try #require(names.count == 3)
-        let read = try await restore("\(folder)/\(names[2])", on: nodes[1], "--dry-run")
+        let read = try await restore("\(directory)/\(names[2])", on: nodes[1], "--dry-run")
         #expect(read.out.contains("30 objects") && read.out.contains("may lack"), "\(read)")
       }
     }
@@ -204,17 +204,17 @@ extension Program {
     func unmounted() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let folder = sandbox.folder.path + "/disk"
+        let directory = sandbox.directory.path + "/disk"
         try write(key, to: node.data + "/backup.key")
-        try write("", to: folder + "/mine")
-        guard mount("tmpfs", folder, "tmpfs", 0, "size=8m") == 0 else {
+        try write("", to: directory + "/mine")
+        guard mount("tmpfs", directory, "tmpfs", 0, "size=8m") == 0 else {
           try Test.cancel("no permission to mount a tmpfs here")
         }
-        let first = try? await node.run("backup", folder)
-        umount2(folder, Int32(MNT_DETACH))
-        let second = try await node.run("backup", folder)
+        let first = try? await node.run("backup", directory)
+        umount2(directory, Int32(MNT_DETACH))
+        let second = try await node.run("backup", directory)
         #expect(first?.code == 0 && second.code == 1 && second.err.contains("not mounted"))
-        #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["mine"])
+        #expect(try FileManager.default.contentsOfDirectory(atPath: directory) == ["mine"])
       }
     }
 
@@ -222,17 +222,17 @@ extension Program {
     func schedule() async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
-        let folder = sandbox.folder.path + "/backups"
-        try write("backup: every 1s, keep 1, to \(folder)\n", to: node.data + "/agent.yaml")
+        let directory = sandbox.directory.path + "/backups"
+        try write("backup: every 1s, keep 1, to \(directory)\n", to: node.data + "/agent.yaml")
         try write(key, to: node.data + "/backup.key")
         try await node.start()
         try await eventually("the doctor tells of the missing folder") {
           try await node.run("doctor", "--check", "BAK-01").out.contains("no folder")
         }
-        try write("", to: folder + "/mine")
+        try write("", to: directory + "/mine")
         try await eventually("two backups were taken, and one is left") {
           try await node.events().count { $0.type == "backup.taken" } >= 2
-            && FileManager.default.contentsOfDirectory(atPath: folder).count == 2
+            && FileManager.default.contentsOfDirectory(atPath: directory).count == 2
         }
         try await eventually("the doctor is content") {
           let text = try await node.run("doctor", "--check", "BAK-01").out

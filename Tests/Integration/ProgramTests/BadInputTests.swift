@@ -10,10 +10,10 @@ extension ProgramInTrouble {
       _ sandbox: Sandbox, _ flags: [String], saying message: String,
       sourceLocation: SourceLocation = #_sourceLocation
     ) async throws {
-      let data = sandbox.folder.appendingPathComponent(UUID().uuidString).path
+      let data = sandbox.directory.appendingPathComponent(UUID().uuidString).path
       let outcome = try await MusterProcess(
         ["agent", "--data-dir", data, "--address", Sandbox.makeAddress()] + flags,
-        in: sandbox.folder
+        in: sandbox.directory
       ).result()
       #expect(
         outcome.code == 2 && outcome.err.contains(message), "\(flags): \(outcome)",
@@ -62,7 +62,7 @@ extension ProgramInTrouble {
         }
         #expect(try await node.stop() == 0)
         let third = try await MusterProcess(
-          ["agent", "--data-dir", node.data, "--name", "n3"], in: sandbox.folder
+          ["agent", "--data-dir", node.data, "--name", "n3"], in: sandbox.directory
         ).result()
         #expect(third.code == 2 && third.err.contains("known as pi-two"), "\(third)")
         #expect(third.err.contains("muster leave"), "\(third)")
@@ -77,16 +77,16 @@ extension ProgramInTrouble {
         func launcher(_ name: String) -> [String] {
           ["/usr/bin/env", "unshare", "--uts", "sh", "-c", "hostname \(name) && exec \"$@\"", "sh"]
         }
-        let data = sandbox.folder.appendingPathComponent("named").path
+        let data = sandbox.directory.appendingPathComponent("named").path
         let address = Sandbox.makeAddress()
         for (name, expected) in [("Rack-7.Lab.Example", "rack-7.lab.example"), ("other", nil)] {
           let agent = try MusterProcess(
-            ["agent", "--data-dir", data, "--address", address], in: sandbox.folder,
+            ["agent", "--data-dir", data, "--address", address], in: sandbox.directory,
             launcher: launcher(name))
           defer { agent.end() }
           try await eventually("the agent answers") {
             let status = try await MusterProcess(
-              ["status", "--data-dir", data], in: sandbox.folder
+              ["status", "--data-dir", data], in: sandbox.directory
             )
             .result()
             return status.out.contains("  \(expected ?? "rack-7.lab.example") *")
@@ -95,9 +95,10 @@ extension ProgramInTrouble {
         for (name, message) in [("localhost", "localhost"), ("10.0.0.1", "IP address")] {
           let outcome = try await MusterProcess(
             [
-              "agent", "--data-dir", sandbox.folder.appendingPathComponent(name).path, "--address",
+              "agent", "--data-dir", sandbox.directory.appendingPathComponent(name).path,
+              "--address",
               Sandbox.makeAddress(),
-            ], in: sandbox.folder, launcher: launcher(name)
+            ], in: sandbox.directory, launcher: launcher(name)
           ).result()
           #expect(outcome.code == 2 && outcome.err.contains(message), "\(outcome)")
           #expect(outcome.err.contains("--name"), "\(outcome)")
@@ -127,14 +128,14 @@ extension ProgramInTrouble {
     @Test("Nodes with only an IPv6 address can join, and addresses are printed in brackets")
     func ipv6() async throws {
       try await withSandbox { sandbox in
-        let node = Node("n1", "::1", in: sandbox.folder)
+        let node = Node("n1", "::1", in: sandbox.directory)
         defer { node.kill() }
         let ports = ["--cluster-port", "25601", "--datastore-port", "19601"]
         node.flags = ports + ["--apiserver-port", "16601"]
         try await node.start()
         let string = try await node.invitation()
         #expect(string.hasPrefix("[::1]:25601/"), "\(string)")
-        let other = Node("n2", "::1", in: sandbox.folder)
+        let other = Node("n2", "::1", in: sandbox.directory)
         defer { other.kill() }
         other.flags = [
           "--cluster-port", "25602", "--datastore-port", "19602", "--apiserver-port", "16602",
@@ -297,7 +298,7 @@ extension ProgramInTrouble {
         try FileManager.default.copyItem(atPath: nodes[2].data, toPath: twin.data)
         try await nodes[2].start()
         let agent = try MusterProcess(
-          ["agent", "--address", twin.address, "--data-dir", twin.data], in: sandbox.folder)
+          ["agent", "--address", twin.address, "--data-dir", twin.data], in: sandbox.directory)
         defer { agent.end() }
         try await eventually("n1 or n2 logs both addresses") {
           [nodes[0].log, nodes[1].log].contains {

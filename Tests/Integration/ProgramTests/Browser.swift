@@ -23,10 +23,10 @@ final class Browser {
   /// The URLs that pages requested.
   private(set) var requests: [String] = []
 
-  /// Starts the browser with a new profile in `folder`.
-  init(in folder: URL) throws {
+  /// Starts the browser with a new profile in `directory`.
+  init(in directory: URL) throws {
     let executable = try #require(Self.executable)
-    let profile = folder.appendingPathComponent("browser-\(UUID().uuidString)").path
+    let profile = directory.appendingPathComponent("browser-\(UUID().uuidString)").path
     try FileManager.default.createDirectory(atPath: profile, withIntermediateDirectories: true)
     let commandPipe = profile + "/commands"
     let answerPipe = profile + "/answers"

@@ -11,7 +11,7 @@ extension Program {
     private func withBrowser(_ sandbox: Sandbox, _ body: (Browser) async throws -> Void)
       async throws
     {
-      let browser = try Browser(in: sandbox.folder)
+      let browser = try Browser(in: sandbox.directory)
       defer { browser.end() }
       try await body(browser)
       #expect(browser.problems.isEmpty)
@@ -25,7 +25,7 @@ extension Program {
         try await nodes[0].admit(worker, worker: true)
         let evil = "<img src=x onerror=alert(1)></script><script>alert(2)</script>"
         try await nodes[0].succeed("remove-node", "w1", "--force", "--reason", evil)
-        let file = sandbox.folder.appendingPathComponent("page.html").path
+        let file = sandbox.directory.appendingPathComponent("page.html").path
         try await nodes[0].succeed("timeline", file)
         let events = try await nodes[0].events()
         let removed = try #require(events.last { $0.type == "node.removed" })
@@ -146,7 +146,7 @@ extension Program {
         try await node.putConfigMap("swordfish", of: "secrets")
         try await node.succeed("set", "probes=off", "history=1d,1GiB")
         let link = try await node.succeed("ui").trimmingCharacters(in: .whitespacesAndNewlines)
-        let file = sandbox.folder.appendingPathComponent("page.html").path
+        let file = sandbox.directory.appendingPathComponent("page.html").path
         try await withBrowser(sandbox) { browser in
           func hasRows() throws -> Bool {
             let kinds = try browser.evaluate(
@@ -173,7 +173,7 @@ extension Program {
         let nodes = try await sandbox.startCluster(2)
         try await nodes[1].succeed("leave")
         try await nodes[0].admit(nodes[1])
-        let file = sandbox.folder.appendingPathComponent("page.html").path
+        let file = sandbox.directory.appendingPathComponent("page.html").path
         try await nodes[0].succeed("timeline", file)
         let events = try await nodes[0].events()
         let left = try #require(events.last { $0.type == "node.left" }).index
@@ -199,7 +199,7 @@ extension Program {
           #expect(try browser.evaluate("by('omitted').hidden") == "true")
           _ = try browser.evaluate("show(\(again))")
           #expect(try lines(rows) == ["n1", namesakes[1]])
-          let part = sandbox.folder.appendingPathComponent("part.html").path
+          let part = sandbox.directory.appendingPathComponent("part.html").path
           try await nodes[0].succeed("timeline", "--range", "2..\(left)", part)
           try await browser.open("file://\(part)")
           let omitted = try browser.evaluate("by('omitted').textContent")

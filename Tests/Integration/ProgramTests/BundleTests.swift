@@ -12,9 +12,10 @@ extension Program {
       _ node: Node, _ path: String, _ text: String = secret, mode: Int = 0o600
     ) throws {
       let file = node.data + "/bundle/" + path
-      let folder = (file as NSString).deletingLastPathComponent
+      let directory = (file as NSString).deletingLastPathComponent
       try FileManager.default.createDirectory(
-        atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+        atPath: directory, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700]
+      )
       try text.write(toFile: file, atomically: true, encoding: .utf8)
       try FileManager.default.setAttributes([.posixPermissions: mode], ofItemAtPath: file)
     }
@@ -47,8 +48,8 @@ extension Program {
         let joined = events.split(separator: "\n").filter { $0.contains("\"node.joined\"") }
         #expect(joined.count == 2)
         #expect(joined.allSatisfy { $0.firstMatch(of: /"bundle":"[0-9a-f]{64}"/) != nil })
-        let export = sandbox.folder.appendingPathComponent("export").path
-        let archive = sandbox.folder.appendingPathComponent("archive.tar").path
+        let export = sandbox.directory.appendingPathComponent("export").path
+        let archive = sandbox.directory.appendingPathComponent("archive.tar").path
         try await cluster.succeed("export", export)
         try await cluster.succeed("bundle", archive)
         for file in [export, archive, node.data + "/log/data.mdb"] {

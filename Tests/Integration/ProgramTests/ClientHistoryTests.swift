@@ -179,16 +179,16 @@ extension ProgramInTrouble {
     private struct TestClient: Sendable {
       let name: String
       let data: String
-      let folder: URL
+      let directory: URL
 
       init(_ node: Node) {
         name = node.name
         data = node.data
-        folder = node.folder
+        directory = node.directory
       }
 
       private func run(_ arguments: String...) async throws -> CommandResult {
-        try await MusterProcess(arguments + ["--data-dir", data], in: folder).result()
+        try await MusterProcess(arguments + ["--data-dir", data], in: directory).result()
       }
 
       func join(_ string: String, _ record: OperationRecorder) async throws {

@@ -102,7 +102,7 @@ extension Program {
             [
               "-s", "--unix-socket", leader.data + "/agent.sock", "--data", body,
               "http://localhost/v1/tokens?timeout=1",
-            ], sandbox.folder
+            ], sandbox.directory
           ).result()
           return try #require(
             try JSONSerialization.jsonObject(with: Data(answer.out.utf8)) as? [String: Any])
@@ -268,9 +268,9 @@ extension Program {
           for secret in secrets { #expect(!arguments.contains(secret)) }
         }
         // No file has them either.
-        let files = try #require(FileManager.default.enumerator(atPath: sandbox.folder.path))
+        let files = try #require(FileManager.default.enumerator(atPath: sandbox.directory.path))
         for case let path as String in files {
-          let url = sandbox.folder.appendingPathComponent(path)
+          let url = sandbox.directory.appendingPathComponent(path)
           guard !["out", "err"].contains(url.pathExtension),
             let data = try? Data(contentsOf: url)
           else { continue }

@@ -33,7 +33,7 @@ extension Program {
     func usageError(_ arguments: [String]) async throws {
       try await withSandbox { sandbox in
         let outcome = try await MusterProcess(
-          arguments, in: sandbox.folder, environment: ["MUSTER_DATA_DIR": sandbox.folder.path]
+          arguments, in: sandbox.directory, environment: ["MUSTER_DATA_DIR": sandbox.directory.path]
         ).result()
         #expect(outcome.code == 2, "\(outcome)")
         #expect(outcome.out.isEmpty)
@@ -46,7 +46,7 @@ extension Program {
       arguments: [[], ["--help"], ["help", "join"], ["join", "--help"], ["token", "list", "-h"]])
     func help(_ arguments: [String]) async throws {
       try await withSandbox { sandbox in
-        let outcome = try await MusterProcess(arguments, in: sandbox.folder).result()
+        let outcome = try await MusterProcess(arguments, in: sandbox.directory).result()
         #expect(outcome.code == 0)
         #expect(outcome.out.contains("USAGE: muster"), "\(outcome)")
         #expect(outcome.err.isEmpty)
@@ -58,7 +58,7 @@ extension Program {
       arguments: ["failover=maybe", "failover", "dns=no", "dns.zones=missing", "voters=5"])
     func settingsFile(line: String) async throws {
       try await withSandbox { sandbox in
-        let path = sandbox.folder.path + "/list"
+        let path = sandbox.directory.path + "/list"
         try "\u{feff}dns=YES\r\n\r\n# more\r\n\(line)\r\n".write(
           toFile: path, atomically: true, encoding: .utf8)
         let outcome = try await sandbox.addNode("nobody").run("set", "--file", path)
@@ -105,7 +105,7 @@ extension Program {
           ["remove-node", "n1"], ["join", "127.0.0.1:25000/\(check)/\(check)"],
         ] {
           let outcome = try await MusterProcess(
-            arguments + ["--data-dir", node.data], in: sandbox.folder
+            arguments + ["--data-dir", node.data], in: sandbox.directory
           ).result()
           #expect(outcome.code == 1, "\(arguments): \(outcome)")
           #expect(outcome.out.isEmpty)
@@ -128,10 +128,12 @@ extension Program {
                   + "To see what its log holds: muster status --at HEAD --data-dir \(node.data)\n"),
             "\(command): \(outcome)")
         }
-        let folder = sandbox.folder.path
-        let other = try await MusterProcess(["nodes", "--data-dir", folder], in: sandbox.folder)
-          .result()
-        #expect(other.err.contains("\(folder) is no node's data directory"), "\(other)")
+        let directory = sandbox.directory.path
+        let other = try await MusterProcess(
+          ["nodes", "--data-dir", directory], in: sandbox.directory
+        )
+        .result()
+        #expect(other.err.contains("\(directory) is no node's data directory"), "\(other)")
       }
     }
 
@@ -143,7 +145,7 @@ extension Program {
           (["log"], "there is no command log; did you mean events?"),
           (["events", "-15min.."], "\"-15min\""),
         ] {
-          let outcome = try await MusterProcess(arguments, in: sandbox.folder).result()
+          let outcome = try await MusterProcess(arguments, in: sandbox.directory).result()
           #expect(outcome.code == 2 && outcome.err.contains(message), "\(arguments): \(outcome)")
           #expect(!outcome.err.contains("now-15min"), "\(outcome)")
         }
@@ -159,9 +161,9 @@ extension Program {
       ])
     func lenientSyntax(_ arguments: [String]) async throws {
       try await withSandbox { sandbox in
-        let path = sandbox.folder.path
+        let path = sandbox.directory.path
         let outcome = try await MusterProcess(
-          arguments.map { $0.replacingOccurrences(of: "%", with: path) }, in: sandbox.folder
+          arguments.map { $0.replacingOccurrences(of: "%", with: path) }, in: sandbox.directory
         ).result()
         #expect(outcome.code == 1 && outcome.out.contains("\(path) is no node's"), "\(outcome)")
       }
@@ -176,7 +178,7 @@ extension Program {
       ])
     func names(_ arguments: [String], _ command: String) async throws {
       try await withSandbox { sandbox in
-        let outcome = try await MusterProcess(arguments, in: sandbox.folder).result()
+        let outcome = try await MusterProcess(arguments, in: sandbox.directory).result()
         #expect(
           outcome.code == 2 && outcome.err.contains("Usage: muster \(command) "), "\(outcome)")
       }
@@ -187,7 +189,8 @@ extension Program {
       try await withSandbox { sandbox in
         for argument in ["version", "--help"] {
           let outcome = try await MusterProcess(
-            [argument], in: sandbox.folder, launcher: ["/bin/sh", "-c", "\"$0\" \"$@\" >/dev/full"]
+            [argument], in: sandbox.directory,
+            launcher: ["/bin/sh", "-c", "\"$0\" \"$@\" >/dev/full"]
           ).result()
           #expect(
             outcome.code == 1
@@ -257,7 +260,7 @@ extension Program {
     @Test("version prints the versions of the program, the event schema and the protocol")
     func version() async throws {
       try await withSandbox { sandbox in
-        let outcome = try await MusterProcess(["version", "-o", "json"], in: sandbox.folder)
+        let outcome = try await MusterProcess(["version", "-o", "json"], in: sandbox.directory)
           .result()
         let object =
           try JSONSerialization.jsonObject(with: Data(outcome.out.utf8)) as? [String: Any]

@@ -72,7 +72,7 @@ extension Program {
         let worker = try await sandbox.startNode("w1")
         try await node.admit(worker, worker: true)
         let outcome = try await Tool(
-          "python3", ["-c", Self.client, node.address, node.data, worker.data], sandbox.folder
+          "python3", ["-c", Self.client, node.address, node.data, worker.data], sandbox.directory
         ).result()
         #expect(outcome.code == 0 && outcome.out.isEmpty, "\(outcome)")
         let actors = try await node.events().filter { $0.type == "token.issued" }.map(\.actor)

@@ -16,7 +16,7 @@ extension Program {
         #expect(try await node.stop() == 0)
         try await node.start()
         node.kill()
-        node.flags += ["--data-dir", sandbox.folder.path + "/./n1"]
+        node.flags += ["--data-dir", sandbox.directory.path + "/./n1"]
         try await node.start()
         #expect(try await node.readyComponents() == first)
 
@@ -51,10 +51,10 @@ extension Program {
     func badInput() async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
-        let folder = sandbox.folder.path + "/1.34.0"
-        node.flags = ["--kubernetes", folder, "--metrics", "\(node.address):10259"]
+        let directory = sandbox.directory.path + "/1.34.0"
+        node.flags = ["--kubernetes", directory, "--metrics", "\(node.address):10259"]
         try await node.start()
-        try await node.waitUntil("status", says: "\(folder) has no kube-apiserver")
+        try await node.waitUntil("status", says: "\(directory) has no kube-apiserver")
         let foreign = try sandbox.standIns("1.34.1")
         try FileManager.default.removeItem(atPath: foreign + "/kubelet")
         try Data("\u{7f}ELF".utf8).write(to: URL(fileURLWithPath: foreign + "/kubelet"))
@@ -101,8 +101,8 @@ extension Program {
 
         let next = try sandbox.standIns("1.34.0")
         let far = try sandbox.standIns("1.35.0")
-        for (node, folder) in [(w1, next), (n1, far)] {
-          #expect(try await node.run("kubernetes", "upgrade", "--from", folder).code == 6)
+        for (node, directory) in [(w1, next), (n1, far)] {
+          #expect(try await node.run("kubernetes", "upgrade", "--from", directory).code == 6)
         }
         let newcomer = try await sandbox.startNode("n3", running: "1.35.0")
         let refused = try await newcomer.run("join", try await n1.invitation())

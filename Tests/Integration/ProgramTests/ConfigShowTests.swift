@@ -8,7 +8,7 @@ extension Program {
     func origins() async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
-        let file = sandbox.folder.path + "/a.yaml"
+        let file = sandbox.directory.path + "/a.yaml"
         func write(_ text: String) throws {
           try text.write(toFile: file, atomically: true, encoding: .utf8)
         }
@@ -33,7 +33,7 @@ extension Program {
         try await expect(["after a restart: the agent fails: \(file):1:"])
         try write("hook-timeout: 8s\nkubernetes: bin\n")
         try await expect(["hook-timeout a.yaml:2 9s", "after a restart: hook-timeout is 8s"])
-        try await expect(["kubernetes a.yaml:2 \(sandbox.folder.path)/bin"], "--config", file)
+        try await expect(["kubernetes a.yaml:2 \(sandbox.directory.path)/bin"], "--config", file)
         node.kill()
         try await expect(["name recorded n1", "datastore-port recorded 19002"])
       }

@@ -8,9 +8,9 @@ extension ProgramInTrouble {
   struct CopiedDiskTests {
     /// Returns a node with a copy of a stopped node's data directory, at another address.
     private func copy(of node: Node, on sandbox: Sandbox) throws -> Node {
-      let folder = sandbox.folder.appendingPathComponent("copies")
-      try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-      let copy = Node(node.name, Sandbox.makeAddress(), in: folder)
+      let directory = sandbox.directory.appendingPathComponent("copies")
+      try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+      let copy = Node(node.name, Sandbox.makeAddress(), in: directory)
       try FileManager.default.copyItem(atPath: node.data, toPath: copy.data)
       return copy
     }
@@ -19,7 +19,7 @@ extension ProgramInTrouble {
     func pausedOriginal() async throws {
       try await withSandbox { sandbox in
         let original = try await sandbox.startNode("n1")
-        let file = sandbox.folder.appendingPathComponent("cluster.muster").path
+        let file = sandbox.directory.appendingPathComponent("cluster.muster").path
         try await original.succeed("export", file)
         let agent = try #require(original.agent)
         _ = kill(agent.id, SIGSTOP)

@@ -24,7 +24,7 @@ extension Program {
       _ node: Node, _ command: [String], _ note: String,
       sourceLocation: SourceLocation = #_sourceLocation
     ) async throws -> CommandResult {
-      let running = try MusterProcess(command + ["--data-dir", node.data], in: node.folder)
+      let running = try MusterProcess(command + ["--data-dir", node.data], in: node.directory)
       let outcome = try await running.result()
       #expect(
         running.process.terminationReason == .exit,
@@ -68,7 +68,7 @@ extension Program {
         for offset in data.offsets(ofEntry: 20, hash: events[19].hash) {
           try data.flip(offset - 13, 0x40)
         }
-        let target = sandbox.folder.appendingPathComponent("target").path
+        let target = sandbox.directory.appendingPathComponent("target").path
         for command in [
           ["show", "30"], ["replay"], ["diff", "1", "HEAD"], ["export", target],
           ["timeline", target], ["import", node.data, "--seed"], ["status", "--at", "HEAD"],
@@ -123,7 +123,7 @@ extension Program {
           #expect(verified.out.components(separatedBy: "muster events ..19").count == 2)
           #expect(verified.out.contains("1..19 without a gap"), "\(verified)")
 
-          let target = sandbox.folder.appendingPathComponent("support-\(damagesSize).tar").path
+          let target = sandbox.directory.appendingPathComponent("support-\(damagesSize).tar").path
           let bundle = try await runWithoutSignal(node, ["bundle", target], "")
           #expect(bundle.code == 65, "\(bundle)")
           let archive = String(
@@ -135,7 +135,7 @@ extension Program {
         }
         // If no event can be read, the archive says so.
         for page in 0..<2 { try data.flip(page * 4096 + 16, 0xff) }
-        let target = sandbox.folder.appendingPathComponent("support-none.tar").path
+        let target = sandbox.directory.appendingPathComponent("support-none.tar").path
         let bundle = try await runWithoutSignal(node, ["bundle", target], "")
         #expect(bundle.code == 65 && bundle.err.contains("no event of cluster"), "\(bundle)")
         #expect(FileManager.default.fileExists(atPath: target))
@@ -190,7 +190,7 @@ extension Program {
     func rights() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let open = sandbox.folder.appendingPathComponent("program").path
+        let open = sandbox.directory.appendingPathComponent("program").path
         try FileManager.default.copyItem(atPath: Program.executable.path, toPath: open)
         let other = ["/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", open]
         for isHidden in [false, true] {
@@ -199,7 +199,7 @@ extension Program {
             let outcome = try await Tool(
               other[0],
               Array(other[1...]) + [command, "--data-dir", data]
-                + (command == "bundle" ? ["-"] : []), sandbox.folder
+                + (command == "bundle" ? ["-"] : []), sandbox.directory
             ).result()
             #expect(outcome.code == 1, "\(command): \(outcome)")
             #expect(
@@ -207,7 +207,7 @@ extension Program {
               "\(command): \(outcome)")
           }
           let doctor = try await Tool(
-            other[0], Array(other[1...]) + ["doctor", "--data-dir", data], sandbox.folder
+            other[0], Array(other[1...]) + ["doctor", "--data-dir", data], sandbox.directory
           ).result()
           #expect(doctor.out.contains("fix: sudo muster doctor"), "\(doctor)")
           #expect(!doctor.out.contains("does not exist"), "\(doctor)")
@@ -248,7 +248,7 @@ extension Program {
         try await eventually("n2 has all of it") { try await nodes[1].status().index == last }
         #expect(try await nodes[1].stop() == 0)
         let path = nodes[1].data
-        let sound = sandbox.folder.appendingPathComponent("sound").path
+        let sound = sandbox.directory.appendingPathComponent("sound").path
         try FileManager.default.copyItem(atPath: path, toPath: sound)
         let equal = try await nodes[0].run("diff", path, sound)
         #expect(equal.code == 0 && equal.out.contains("one history, equal by hash"), "\(equal)")

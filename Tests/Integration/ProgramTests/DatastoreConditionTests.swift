@@ -14,7 +14,7 @@ extension ProgramInTrouble {
       let words = [
         "--silent", "--unix-socket", "\(node.data)/\(socket)", "http://localhost" + path,
       ]
-      return try await Tool("curl", words + options, node.folder).result().out
+      return try await Tool("curl", words + options, node.directory).result().out
     }
 
     /// Expects that every report of a node has the text.

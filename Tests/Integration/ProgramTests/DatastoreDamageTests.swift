@@ -21,12 +21,12 @@ extension ProgramInTrouble {
 
     /// Overwrites a part of the pages of a stopped node's records.
     private func damage(_ node: Node) throws {
-      let folder = URL(filePath: node.data + "/log/datastore")
+      let directory = URL(filePath: node.data + "/log/datastore")
       let name = try #require(
-        try FileManager.default.contentsOfDirectory(atPath: folder.path).first {
+        try FileManager.default.contentsOfDirectory(atPath: directory.path).first {
           $0.hasPrefix("records-")
         })
-      let url = folder.appending(path: name + "/data.mdb")
+      let url = directory.appending(path: name + "/data.mdb")
       var data = try Data(contentsOf: url)
       for page in stride(from: 2, to: data.count / 4096, by: 3) {
         data.replaceSubrange(
@@ -73,12 +73,12 @@ extension ProgramInTrouble {
         try await write(50, to: node)
         let before = try await objects(node)
         #expect(try await node.stop() == 0)
-        let folder = node.data + "/log/datastore"
+        let directory = node.data + "/log/datastore"
         let kept = node.data + "/kept"
-        try FileManager.default.copyItem(atPath: folder, toPath: kept)
+        try FileManager.default.copyItem(atPath: directory, toPath: kept)
         for isLost in [false, true] {
           if isLost {
-            try FileManager.default.removeItem(atPath: folder)
+            try FileManager.default.removeItem(atPath: directory)
           } else {
             try damage(node)
           }
@@ -93,7 +93,7 @@ extension ProgramInTrouble {
           try await node.succeed("add-node")
           #expect(try await node.stop() == 0)
         }
-        try FileManager.default.moveItem(atPath: kept, toPath: folder)
+        try FileManager.default.moveItem(atPath: kept, toPath: directory)
         try await node.start()
         #expect(try await objects(node) == before)
       }
@@ -122,7 +122,7 @@ extension ProgramInTrouble {
         }
         try await node.succeed("add-node")
 
-        let file = sandbox.folder.appending(path: "saved").path
+        let file = sandbox.directory.appending(path: "saved").path
         let export = try await node.run("datastore", "export", file)
         #expect(export.code == 65 && export.err.contains("/registry/17"), "\(export)")
         let refused = try await node.run("datastore", "import", file)
@@ -153,20 +153,20 @@ extension ProgramInTrouble {
         let node = try await sandbox.startNode("n1")
         try await write(3, to: node)
         let before = try await objects(node)
-        let folder = node.data + "/log/datastore"
+        let directory = node.data + "/log/datastore"
         let aside = node.data + "/aside"
-        try FileManager.default.moveItem(atPath: folder, toPath: aside)
+        try FileManager.default.moveItem(atPath: directory, toPath: aside)
         try await eventually("health fails") {
           try await node.run("health").out.contains("was moved, deleted or replaced")
         }
         #expect((try? await Client(node).put("/registry/lost", "1")) == nil)
         #expect(try await node.run("verify", "--cluster").code == 65)
         #expect(try await node.run("recover").out.contains("muster datastore export"))
-        try FileManager.default.moveItem(atPath: aside, toPath: folder)
+        try FileManager.default.moveItem(atPath: aside, toPath: directory)
         try await eventually("it works again") { try await node.run("health").code == 0 }
 
-        try FileManager.default.removeItem(atPath: folder)
-        let file = sandbox.folder.appending(path: "saved").path
+        try FileManager.default.removeItem(atPath: directory)
+        let file = sandbox.directory.appending(path: "saved").path
         try await node.succeed("datastore", "export", file)
         node.kill()
         try await node.start()

@@ -13,7 +13,7 @@ extension ProgramInTrouble {
         let new = try await sandbox.startNode("n2")
         let value = String(repeating: "v", count: 1 << 20)
         for number in 0..<17 { try await old.putObject("/large/\(number)", value) }
-        let file = sandbox.folder.appending(path: "objects").path
+        let file = sandbox.directory.appending(path: "objects").path
         try await old.succeed("datastore", "export", file)
         let lower = ["policy", "set", "datastore-limit", "16MiB"]
         try await eventually("a limit below the size gets a warning") {

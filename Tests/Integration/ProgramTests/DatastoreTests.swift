@@ -66,7 +66,7 @@ extension Program {
         try await writer.put("/registry/events/a", "leased", lease: 7)
         let before = try await writer.contents()
         #expect(before.records.count == 521)
-        let file = sandbox.folder.appending(path: "backup").path
+        let file = sandbox.directory.appending(path: "backup").path
         try await old.succeed("datastore", "export", file)
 
         let second = try await sandbox.startNode("n2")
@@ -94,7 +94,7 @@ extension Program {
         for number in 0..<20 { try await writer.put("/registry/\(number)", "\(number)") }
         let before = try await Client(nodes[2]).contents()
         try #require(before.records.count == 20)
-        func path(_ name: String) -> URL { sandbox.folder.appending(path: name) }
+        func path(_ name: String) -> URL { sandbox.directory.appending(path: name) }
         try await nodes[2].succeed("datastore", "export", path("before").path)
         for node in nodes[..<2] { node.kill() }
         let whole = try Data(contentsOf: path("before"))
@@ -154,7 +154,8 @@ extension Program {
           let words = [
             "-sw", "%{http_code}", "--unix-socket", n1.data + "/datastore.sock", version,
           ]
-          let page = try await Tool("curl", words + ["http://localhost/health"], n1.folder).result()
+          let page = try await Tool("curl", words + ["http://localhost/health"], n1.directory)
+            .result()
           #expect(page.out.contains("n2 does not") && page.out.hasSuffix("503"), "\(page)")
         }
         try await n2.start()
@@ -193,7 +194,7 @@ extension Program {
         let node = try await sandbox.startNode("n1")
         let client = try await Client(node)
         try await client.put("/registry/a", "1")
-        let file = sandbox.folder.appending(path: "backup")
+        let file = sandbox.directory.appending(path: "backup")
         try await node.succeed("datastore", "export", file.path)
         let whole = try Data(contentsOf: file)
         for place in [0, whole.count / 2, whole.count - 1] {

@@ -71,8 +71,8 @@ extension ProgramInTrouble {
           #expect(try await node.stop() == 0)
         }
         // Both of LMDB's first pages have its magic number.
-        for folder in ["log", "log/datastore/records-1"] {
-          let file = try Data(contentsOf: URL(filePath: "\(node.data)/\(folder)/data.mdb"))
+        for directory in ["log", "log/datastore/records-1"] {
+          let file = try Data(contentsOf: URL(filePath: "\(node.data)/\(directory)/data.mdb"))
           #expect(file[16..<20] == file[first + 16..<first + 20])
         }
       }
@@ -86,7 +86,7 @@ extension ProgramInTrouble {
         var gates: [String: String] = [:]
         for number in 1...3 {
           let node = sandbox.addNode("n\(number)")
-          let gate = sandbox.folder.appendingPathComponent("stall-\(node.name)").path
+          let gate = sandbox.directory.appendingPathComponent("stall-\(node.name)").path
           gates[node.name] = gate
           node.environment = Self.shimEnvironment(node, "s 1000000000 1 5").merging([
             "DISK_STALL": gate

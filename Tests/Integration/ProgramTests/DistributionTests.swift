@@ -1,13 +1,13 @@
-// Getting the programs of Kubernetes: from a mirror, from a folder, and from the cluster.
+// Getting the programs of Kubernetes: from a mirror, from a directory, and from the cluster.
 
 import Foundation
 import Testing
 
 extension Sandbox {
-  /// Returns a folder with programs that lead to stand-ins, also from a copy.
+  /// Returns a directory with programs that lead to stand-ins, also from a copy.
   func release(_ release: String) throws -> String {
     let target = try standIns(release)
-    let path = folder.path + "/release-" + release
+    let path = directory.path + "/release-" + release
     mkdir(path, 0o700)
     for name in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet"] {
       // Longer than one answer between nodes.
@@ -27,7 +27,8 @@ extension Program {
     func downloads() async throws {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
-        let server = try Tool(Sandbox.componentFixtures + "/mirror", [node.address], sandbox.folder)
+        let server = try Tool(
+          Sandbox.componentFixtures + "/mirror", [node.address], sandbox.directory)
         defer { server.process.terminate() }
         func fetch(_ mode: String, _ more: String...) async throws -> CommandResult {
           let mirror = "http://\(node.address):8080/\(mode)"
@@ -46,15 +47,15 @@ extension Program {
           let names = try FileManager.default.contentsOfDirectory(atPath: node.data + "/programs")
           #expect(names == ["incoming"])
         }
-        var folders: Set<String> = []
+        var directories: Set<String> = []
         for mode in ["cut", "moved"] {
           try FileManager.default.removeItem(atPath: node.data)
           let result = try await fetch(mode, "--version", "1.35/stable")
           try #require(result.code == 0, "\(result)")
-          folders.insert(String(result.out.dropLast()))
+          directories.insert(String(result.out.dropLast()))
         }
-        let folder = try #require(folders.first)
-        #expect(folders.count == 1 && folder.contains("/programs/1.35.2-"))
+        let directory = try #require(directories.first)
+        #expect(directories.count == 1 && directory.contains("/programs/1.35.2-"))
         let files = try FileManager.default.subpathsOfDirectory(atPath: node.data + "/programs")
         #expect(
           files.count == 1 + 15 + 2 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
@@ -72,7 +73,8 @@ extension Program {
           ["--with", "runc=new"], ["--with", "runc=1.4.3"],
           ["--version", "1.30"], ["--version", "latest"], ["--from", "http://a:b@c/"],
         ] {
-          #expect(try await node.run(["init", "--fetch-only", "--from", folder] + words).code == 2)
+          #expect(
+            try await node.run(["init", "--fetch-only", "--from", directory] + words).code == 2)
         }
       }
     }

@@ -183,13 +183,13 @@ extension ProgramInTrouble {
       DamageCase("MU-PRX-04") { try FileManager.default.removeItem(atPath: $0 + "/worker.json") },
     ]
 
-    /// Returns the mode and a hash of each file in a folder, except lock.mdb, where readers of the
+    /// Returns the mode and a hash of each file in a directory, except lock.mdb, where readers of the
     /// log register.
-    private func fileStates(_ folder: String) throws -> [String: String] {
+    private func fileStates(_ directory: String) throws -> [String: String] {
       var states: [String: String] = [:]
-      let names = FileManager.default.enumerator(atPath: folder)
+      let names = FileManager.default.enumerator(atPath: directory)
       for case let name as String in names ?? .init() where !name.hasSuffix("lock.mdb") {
-        let path = folder + "/" + name
+        let path = directory + "/" + name
         let attributes = try FileManager.default.attributesOfItem(atPath: path)
         let bytes = try? Data(contentsOf: URL(fileURLWithPath: path))
         states[name] = "\(attributes[.posixPermissions] ?? 0) \(bytes?.hashValue ?? 0)"
@@ -208,7 +208,7 @@ extension ProgramInTrouble {
         let cases =
           Self.controlPlaneDamage.map { (node, $0) } + Self.workerDamage.map { (worker, $0) }
         for (number, (origin, damage)) in cases.enumerated() {
-          let damaged = Node("p\(number)", origin.address, in: sandbox.folder)
+          let damaged = Node("p\(number)", origin.address, in: sandbox.directory)
           try FileManager.default.copyItem(atPath: origin.data, toPath: damaged.data)
           try damage.change(damaged.data)
           let before = try fileStates(damaged.data)
@@ -232,7 +232,7 @@ extension ProgramInTrouble {
         let tools = Program.executable.deletingLastPathComponent().path
         func runShell(_ command: String) async throws {
           let text = "export PATH=\(tools):$PATH MUSTER_DATA_DIR=\(node.data); \(command)"
-          let outcome = try await Tool("sh", ["-c", text], sandbox.folder).result()
+          let outcome = try await Tool("sh", ["-c", text], sandbox.directory).result()
           #expect(outcome.code == 0, "\(command): \(outcome)")
         }
         for (id, damage) in [
@@ -289,7 +289,7 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         #expect(try await node.stop() == 0)
-        let other = Node("n2", node.address, in: sandbox.folder)
+        let other = Node("n2", node.address, in: sandbox.directory)
         try other.launch()
         defer { other.kill() }
         let holder = try #require(other.agent).id

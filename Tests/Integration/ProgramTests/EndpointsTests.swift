@@ -8,10 +8,10 @@ extension Program {
   @Suite("The list of API servers", .serialized, .timeLimit(.minutes(10)))
   struct EndpointsTests {
     /// A fake Kubernetes API that lists the API servers, for clients with the right token. Its
-    /// answers are the files `endpoints` and `slices` in `folder`, and it logs requests in `asked`.
+    /// answers are the files `endpoints` and `slices` in `directory`, and it logs requests in `asked`.
     private final class FakeAPIServer {
       let address: String
-      let folder: URL
+      let directory: URL
       private let process = Process()
 
       private static let program = """
@@ -43,21 +43,21 @@ extension Program {
         """
 
       init(_ sandbox: Sandbox) throws {
-        folder = sandbox.folder
+        directory = sandbox.directory
         address = sandbox.addNode("api").address
         let openssl = Process()
         openssl.executableURL = URL(fileURLWithPath: "/usr/bin/env")
         openssl.arguments = [
           "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
           "-nodes", "-days", "2", "-subj", "/CN=kubernetes", "-addext",
-          "subjectAltName=IP:\(address)", "-keyout", folder.path + "/tls.key", "-out",
-          folder.path + "/tls.crt",
+          "subjectAltName=IP:\(address)", "-keyout", directory.path + "/tls.key", "-out",
+          directory.path + "/tls.crt",
         ]
         openssl.standardError = FileHandle.nullDevice
         try openssl.run()
         openssl.waitUntilExit()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["python3", "-c", Self.program, address, folder.path]
+        process.arguments = ["python3", "-c", Self.program, address, directory.path]
         process.standardError = FileHandle.nullDevice
         try process.run()
         try """
@@ -66,13 +66,13 @@ extension Program {
         clusters:
         - {name: a, cluster: {certificate-authority: tls.crt, server: "https://127.0.0.1:16443"}}
         users: [{name: a, user: {token: secret}}]
-        """.write(toFile: folder.path + "/kubeconfig", atomically: true, encoding: .utf8)
+        """.write(toFile: directory.path + "/kubeconfig", atomically: true, encoding: .utf8)
       }
 
       deinit { kill(process.processIdentifier, SIGKILL) }
 
       func writeAnswer(_ text: String, to name: String) throws {
-        try text.write(toFile: folder.path + "/" + name, atomically: true, encoding: .utf8)
+        try text.write(toFile: directory.path + "/" + name, atomically: true, encoding: .utf8)
       }
 
       func setEndpoints(_ hosts: String...) throws {
@@ -83,7 +83,7 @@ extension Program {
       }
 
       var requestLog: String {
-        (try? String(contentsOfFile: folder.path + "/asked", encoding: .utf8)) ?? ""
+        (try? String(contentsOfFile: directory.path + "/asked", encoding: .utf8)) ?? ""
       }
     }
 
@@ -95,7 +95,7 @@ extension Program {
     func refresh() async throws {
       try await withSandbox { sandbox in
         let server = try FakeAPIServer(sandbox)
-        let file = sandbox.folder.path + "/provider.yaml"
+        let file = sandbox.directory.path + "/provider.yaml"
         let own = sandbox.addNode("proxy").address
         func lists(_ hosts: String...) -> Bool {
           (try? String(contentsOfFile: file, encoding: .utf8)) == provider(hosts)
@@ -104,8 +104,8 @@ extension Program {
         let proxy = try MusterProcess(
           [
             "apiserver-proxy", "--provider", file, "--listen", own + ":16443", "--kubeconfig",
-            sandbox.folder.path + "/kubeconfig", "--refresh-interval", "1s",
-          ], in: sandbox.folder)
+            sandbox.directory.path + "/kubeconfig", "--refresh-interval", "1s",
+          ], in: sandbox.directory)
         defer { proxy.end() }
         try await eventually("the missing permissions are reported") {
           proxy.err.contains("neither get endpoints (403) nor list endpointslices (403)")
@@ -122,7 +122,7 @@ extension Program {
           proxy.err.contains("names no API server")
         }
         #expect(lists(server.address, "127.99.99.1"))
-        try FileManager.default.removeItem(atPath: sandbox.folder.path + "/endpoints")
+        try FileManager.default.removeItem(atPath: sandbox.directory.path + "/endpoints")
         try server.writeAnswer(
           "{\"items\": [{\"endpoints\": [{\"addresses\": [\"127.99.99.2\"]}], \"ports\": "
             + "[{\"name\": \"https\", \"port\": 16443}]}]}", to: "slices")
@@ -139,15 +139,15 @@ extension Program {
     func pinned() async throws {
       try await withSandbox { sandbox in
         let server = try FakeAPIServer(sandbox)
-        let file = sandbox.folder.path + "/provider.yaml"
+        let file = sandbox.directory.path + "/provider.yaml"
         let own = sandbox.addNode("proxy").address
         try provider([server.address]).write(toFile: file, atomically: true, encoding: .utf8)
         try server.setEndpoints("127.99.99.1")
         let arguments = ["apiserver-proxy", "--provider", file, "--listen", own + ":16443"]
         let proxy = try MusterProcess(
           arguments + [
-            "--kubeconfig", sandbox.folder.path + "/kubeconfig", "--refresh-interval", "0",
-          ], in: sandbox.folder)
+            "--kubeconfig", sandbox.directory.path + "/kubeconfig", "--refresh-interval", "0",
+          ], in: sandbox.directory)
         defer { proxy.end() }
         try await eventually("the server is checked twice") {
           server.requestLog.split(separator: "\n").count { $0 == "/readyz True" } > 1
@@ -155,7 +155,7 @@ extension Program {
         #expect(!server.requestLog.contains("endpoints"))
         #expect(try String(contentsOfFile: file, encoding: .utf8) == provider([server.address]))
         let refused = try await MusterProcess(
-          arguments + ["--refresh-interval", "30s"], in: sandbox.folder
+          arguments + ["--refresh-interval", "30s"], in: sandbox.directory
         )
         .result()
         #expect(refused.code == 2 && refused.err.contains("needs --kubeconfig"), "\(refused)")

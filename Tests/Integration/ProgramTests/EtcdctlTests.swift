@@ -21,19 +21,19 @@ private struct Etcdctl {
 
   let program: String
   let options: [String]
-  let folder: URL
+  let directory: URL
 
   init(_ nodes: [Node]) throws {
     program = try #require(Self.program)
     let sockets = nodes.map { "unix://\($0.data)/datastore.sock" }
     options = ["--endpoints", sockets.joined(separator: ",")]
-    folder = nodes[0].folder
+    directory = nodes[0].directory
   }
 
-  func start(_ words: String...) throws -> Tool { try Tool(program, options + words, folder) }
+  func start(_ words: String...) throws -> Tool { try Tool(program, options + words, directory) }
 
   func run(_ words: [String]) async throws -> Program.CommandResult {
-    try await Tool(program, options + words, folder).result()
+    try await Tool(program, options + words, directory).result()
   }
 
   /// Runs a command that must succeed, and returns the lines that it printed.
@@ -47,7 +47,7 @@ private struct Etcdctl {
   func transaction(_ parts: String...) async throws -> [String] {
     let input = parts.joined(separator: "\n\n") + "\n\n"
     let script = #"input="$1"; shift; printf %s "$input" | "$0" "$@" txn"#
-    let outcome = try await Tool("sh", ["-c", script, program, input] + options, folder)
+    let outcome = try await Tool("sh", ["-c", script, program, input] + options, directory)
       .result()
     try #require(outcome.code == 0, "etcdctl txn: \(outcome)")
     return outcome.out.split(separator: "\n").map(String.init)
@@ -58,7 +58,9 @@ extension Node {
   /// Returns the sum of the values on the datastore's page of metrics whose lines begin so.
   fileprivate func etcdMetric(_ start: String) async throws -> Double {
     let words = ["--silent", "--unix-socket", data + "/datastore.sock", "http://localhost/metrics"]
-    let lines = try await Tool("curl", words, folder).result().lines.filter { $0.hasPrefix(start) }
+    let lines = try await Tool("curl", words, directory).result().lines.filter {
+      $0.hasPrefix(start)
+    }
     return lines.compactMap { $0.split(separator: " ").last.flatMap { Double($0) } }.reduce(0, +)
   }
 }
@@ -153,7 +155,7 @@ extension Program {
           exec "$0" "$@" watch -i
           """
         let watch = try Tool(
-          "bash", ["-c", script, etcdctl.program] + etcdctl.options, node.folder)
+          "bash", ["-c", script, etcdctl.program] + etcdctl.options, node.directory)
         try await eventually("the last watch has its change", within: .seconds(120)) {
           watch.lines == ["PUT", "last", "1"]
         }
@@ -173,14 +175,15 @@ extension Program {
         let url = "https://\(Sandbox.makeAddress()):2379"
         node.flags = ["--datastore-api", url]
         try await node.start()
-        let folder = sandbox.folder.path + "/client"
-        let printed = try await node.succeed("datastore", "credentials", folder)
+        let directory = sandbox.directory.path + "/client"
+        let printed = try await node.succeed("datastore", "credentials", directory)
         #expect(printed.hasPrefix("--etcd-servers=\(url)\n"))
         let files = ["--cacert", "ca.crt", "--cert", "client.crt", "--key", "client.key"].map {
-          $0.hasPrefix("--") ? $0 : "\(folder)/\($0)"
+          $0.hasPrefix("--") ? $0 : "\(directory)/\($0)"
         }
         let put = try await Tool(
-          try #require(Etcdctl.program), files + ["--endpoints", url, "put", "a", "1"], node.folder
+          try #require(Etcdctl.program), files + ["--endpoints", url, "put", "a", "1"],
+          node.directory
         ).result()
         try #require(put.out == "OK\n", "\(put)")
         let pages = [
@@ -192,7 +195,7 @@ extension Program {
             let words = [
               "--http" + version, "-sSw", "%{http_version} %{http_code}", "\(url)/\(path)",
             ]
-            let page = try await Tool("curl", files + words, node.folder).result()
+            let page = try await Tool("curl", files + words, node.directory).result()
             #expect(page.out.contains(text) && page.out.hasSuffix("\(version) \(code)"), "\(page)")
           }
         }

@@ -22,7 +22,9 @@ extension ProgramInTrouble {
     private func clusterWithClocks(
       _ sandbox: Sandbox
     ) async throws -> (nodes: [Node], set: (Node, Int) throws -> Void) {
-      func file(_ node: Node) -> URL { sandbox.folder.appendingPathComponent(node.name + ".clock") }
+      func file(_ node: Node) -> URL {
+        sandbox.directory.appendingPathComponent(node.name + ".clock")
+      }
       func set(_ node: Node, _ seconds: Int) throws {
         // Atomic, because the agent may read the file at any moment.
         try Data("\(seconds)\n".utf8).write(to: file(node), options: .atomic)
@@ -239,8 +241,8 @@ extension ProgramInTrouble {
         // The worker's proxy chooses among the servers, and avoids the dead one each time.
         for _ in 0..<8 {
           let nodes = try await MusterProcess(
-            ["kubectl", "get", "nodes", "--data-dir", worker.data], in: sandbox.folder,
-            environment: ["HOME": sandbox.folder.path], launcher: worker.launcher
+            ["kubectl", "get", "nodes", "--data-dir", worker.data], in: sandbox.directory,
+            environment: ["HOME": sandbox.directory.path], launcher: worker.launcher
           ).result()
           #expect(nodes.code == 0 && nodes.out.contains("w1"), "\(nodes)")
         }

@@ -35,7 +35,7 @@ extension Program {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("fresh")
         var interface = PublicInterface()
-        let help = try MusterProcess(["--experimental-dump-help"], in: sandbox.folder)
+        let help = try MusterProcess(["--experimental-dump-help"], in: sandbox.directory)
         try interface.add(help: try await help.result().out)
         let commands = interface.sorted.filter { $0.hasPrefix("command muster ") }
           .map { String($0.trimmingPrefix("command muster ")) }
@@ -43,8 +43,8 @@ extension Program {
         for command in commands where !Self.independent.contains(command) {
           let words = "\(command) \(Self.arguments[command] ?? "")".split(separator: " ")
           let result = try await MusterProcess(
-            words.map(String.init) + ["--data-dir", node.data], in: sandbox.folder,
-            launcher: ["/usr/bin/env", "-C", sandbox.folder.path]
+            words.map(String.init) + ["--data-dir", node.data], in: sandbox.directory,
+            launcher: ["/usr/bin/env", "-C", sandbox.directory.path]
           ).result()
           let text = result.out + result.err
           #expect(
@@ -69,7 +69,7 @@ extension Program {
         let launcher = geteuid() == 0 ? ["/usr/bin/setpriv", "--bounding-set=-all"] : []
         for command in ["status", "doctor", "kubectl", "config", "start", "events", "repair"] {
           let result = try await MusterProcess(
-            [command, "--data-dir", node.data], in: sandbox.folder, launcher: launcher
+            [command, "--data-dir", node.data], in: sandbox.directory, launcher: launcher
           ).result()
           let text = result.out + result.err
           #expect(text.contains("sudo") && !text.contains("muster init"), "\(command): \(result)")
@@ -80,7 +80,7 @@ extension Program {
     @Test("Help fits one screen, and begins with init and MicroK8s's five commands")
     func help() async throws {
       try await withSandbox { sandbox in
-        let lines = try await MusterProcess(["--help"], in: sandbox.folder).result().lines
+        let lines = try await MusterProcess(["--help"], in: sandbox.directory).result().lines
         let names = lines.compactMap { $0.prefixMatch(of: /\s\s([a-z-]+)/)?.1 }
         #expect(names.prefix(6) == ["init", "add-node", "join", "leave", "remove-node", "status"])
         #expect(lines.count <= 24 && lines.contains { $0.contains("muster help all") })
@@ -101,7 +101,7 @@ extension Program {
       try await withSandbox { sandbox in
         let node = sandbox.addNode("n1")
         let result = try await node.run(
-          "init", "--from", sandbox.folder.path, "--name=n1", "--address", node.address, flag)
+          "init", "--from", sandbox.directory.path, "--name=n1", "--address", node.address, flag)
         #expect(result.code == 2 && result.err.contains(reason), "\(result)")
         #expect(!FileManager.default.fileExists(atPath: node.data))
       }

@@ -60,7 +60,7 @@ extension Program {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         let outcome = try await Tool(
-          "python3", ["-c", Self.client, node.data + "/agent.sock"], sandbox.folder
+          "python3", ["-c", Self.client, node.data + "/agent.sock"], sandbox.directory
         ).result()
         #expect(outcome.code == 0 && outcome.out.isEmpty, "\(outcome)")
       }

@@ -11,7 +11,7 @@ extension Program {
     func threeSources() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
-        let file = sandbox.folder.appendingPathComponent("story.muster").path
+        let file = sandbox.directory.appendingPathComponent("story.muster").path
         try await nodes[0].succeed("export", file)
         let head = try await nodes[0].status().index
         let questions = [
@@ -23,7 +23,7 @@ extension Program {
           ["what-if", "fail", "n1", "--at", "\(head)"], ["events", "--graph", "..\(head)"],
         ]
         func ask(_ question: [String], _ more: [String]) async throws -> CommandResult {
-          try await MusterProcess(question + more, in: sandbox.folder).result()
+          try await MusterProcess(question + more, in: sandbox.directory).result()
         }
         var alive: [String] = []
         for question in questions {
@@ -55,7 +55,7 @@ extension Program {
     func existingTarget() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let path = sandbox.folder.appendingPathComponent("there").path
+        let path = sandbox.directory.appendingPathComponent("there").path
         for command in ["export", "bundle", "timeline"] {
           try Data("precious".utf8).write(to: URL(fileURLWithPath: path))
           let outcome = try await node.run(command, path)
@@ -89,7 +89,7 @@ extension Program {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         for (n, command) in ["export", "timeline", "bundle"].enumerated() {
-          let file = sandbox.folder.appendingPathComponent("kept-\(n)")
+          let file = sandbox.directory.appendingPathComponent("kept-\(n)")
           try Data("mine".utf8).write(to: file)
           let outcome = try await node.run(command, file.path)
           #expect(outcome.code == 1 && outcome.err.contains("exists already"), "\(outcome)")
@@ -102,7 +102,7 @@ extension Program {
     func partsAndArchives() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let path = { sandbox.folder.appendingPathComponent($0).path }
+        let path = { sandbox.directory.appendingPathComponent($0).path }
         let part = try await node.run("export", "--range", "2..3", path("part"))
         #expect(part.err.contains("the state before index 2 is not in it"), "\(part)")
         let events = try await node.run("events", "--file", path("part"))
@@ -120,12 +120,12 @@ extension Program {
         #expect(archive.code == 65, "\(archive)")
         #expect(archive.err.contains("tar xf \(path("b.tar"))"), "\(archive)")
         let tar = try await Tool(
-          "tar", ["-xf", path("b.tar"), "-C", sandbox.folder.path], sandbox.folder
+          "tar", ["-xf", path("b.tar"), "-C", sandbox.directory.path], sandbox.directory
         ).result()
         #expect(tar.code == 0, "\(tar)")
         let history = path("muster-support/history.muster")
-        for folder in [path("muster-support"), sandbox.folder.path] {
-          let found = try await node.run("events", "--file", folder)
+        for directory in [path("muster-support"), sandbox.directory.path] {
+          let found = try await node.run("events", "--file", directory)
           #expect(found.code == 1 && found.err.contains("--file \(history)"), "\(found)")
         }
         #expect(try await node.run("events", "--file", history).code == 0)
@@ -139,7 +139,7 @@ extension Program {
     func judged() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let script = sandbox.folder.appendingPathComponent("judge")
+        let script = sandbox.directory.appendingPathComponent("judge")
         let text = "#!/bin/sh\ngrep -q cluster.formed || exit 2\n[ $MUSTER_INDEX -lt 3 ]\n"
         try text.write(to: script, atomically: true, encoding: .utf8)
         try FileManager.default.setAttributes(
@@ -158,7 +158,8 @@ extension Program {
         let first = try #require(try await nodes[0].events().first?.time)
         func ask(_ arguments: [String], _ zone: String = "UTC") async throws -> CommandResult {
           try await MusterProcess(
-            arguments + ["--data-dir", nodes[0].data], in: sandbox.folder, environment: ["TZ": zone]
+            arguments + ["--data-dir", nodes[0].data], in: sandbox.directory,
+            environment: ["TZ": zone]
           ).result()
         }
         let now = clock(String(first.prefix(19)) + "Z")
@@ -203,7 +204,7 @@ extension Program {
         let key = try String(contentsOfFile: node.data + "/identity/node.key", encoding: .utf8)
         let body = key.split(separator: "\n").dropFirst().first.map(String.init) ?? key
         let paths = ["b.tar", "r.tar", "e.muster", "t.html"].map {
-          sandbox.folder.appendingPathComponent($0).path
+          sandbox.directory.appendingPathComponent($0).path
         }
         var outputs: [String] = []
         for command in [
@@ -218,7 +219,7 @@ extension Program {
           ["version"],
         ] {
           let outcome = try await MusterProcess(
-            command + ["--data-dir", node.data], in: sandbox.folder
+            command + ["--data-dir", node.data], in: sandbox.directory
           ).result()
           #expect(outcome.code == 0, "\(command): \(outcome)")
           outputs.append(outcome.out + outcome.err)

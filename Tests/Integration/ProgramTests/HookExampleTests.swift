@@ -7,21 +7,21 @@ import Testing
 extension Program {
   @Suite("Examples of hooks")
   struct HookExampleTests {
-    /// A folder that looks like a machine to the hooks, with fake programs.
+    /// A directory that looks like a machine to the hooks, with fake programs.
     private struct FakeMachine {
-      let folder: URL
+      let directory: URL
       private static let tools = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent().appendingPathComponent(
           "tools/hooks")
 
       init() throws {
-        folder = URL(fileURLWithPath: "/tmp/muster-examples-\(UUID().uuidString)")
+        directory = URL(fileURLWithPath: "/tmp/muster-examples-\(UUID().uuidString)")
         try write("", "asked")
         for program in ["systemctl", "kubeadm", "k3s", "microk8s", "kubectl", "muster"] {
           let script = """
             #!/bin/bash
-            cd "\(folder.path)"
+            cd "\(directory.path)"
             echo "\(program) $*" >> asked
             if [[ "\(program) $1" == "kubeadm token" ]]; then echo abcdef.0123456789abcdef; fi
             if [[ "\(program) $1" == "kubeadm config" ]]; then cat defaults || true; fi
@@ -40,14 +40,14 @@ extension Program {
         }
       }
 
-      func end() { try? FileManager.default.removeItem(at: folder) }
-      func path(_ name: String) -> String { folder.appendingPathComponent(name).path }
+      func end() { try? FileManager.default.removeItem(at: directory) }
+      func path(_ name: String) -> String { directory.appendingPathComponent(name).path }
       func exists(_ name: String) -> Bool { FileManager.default.fileExists(atPath: path(name)) }
       func text(_ name: String) -> String {
         (try? String(contentsOfFile: path(name), encoding: .utf8)) ?? ""
       }
       func write(_ text: String, _ name: String) throws {
-        let file = folder.appendingPathComponent(name)
+        let file = directory.appendingPathComponent(name)
         try FileManager.default.createDirectory(
           at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
         try text.write(to: file, atomically: true, encoding: .utf8)
@@ -106,14 +106,14 @@ extension Program {
     ]
 
     /// Creates the files of a CA like kubeadm's.
-    private func makeAuthority(_ machine: FakeMachine, _ folder: String) throws {
-      for file in Self.pki { try machine.write("content of \(file)\n", "\(folder)/\(file)") }
+    private func makeCA(_ machine: FakeMachine, _ directory: String) throws {
+      for file in Self.pki { try machine.write("content of \(file)\n", "\(directory)/\(file)") }
       let process = Process()
       process.executableURL = URL(fileURLWithPath: "/usr/bin/openssl")
       process.arguments = [
         "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
         "-subj", "/CN=kubernetes", "-keyout", "/dev/null", "-out",
-        machine.path("\(folder)/ca.crt"),
+        machine.path("\(directory)/ca.crt"),
       ]
       process.standardError = FileHandle.nullDevice
       try process.run()
@@ -128,7 +128,7 @@ extension Program {
           "KUBEADM_DATASTORE=yes\nDATASTORE_ENDPOINTS=https://10.0.0.1:2379\n", "settings")
         #expect(try machine.run("k3s", "formed", about: "n2", isSelf: true).code == 0)
         #expect(try machine.takeCommands().isEmpty, "only the first node starts alone")
-        try makeAuthority(machine, "data/received/pki")
+        try makeCA(machine, "data/received/pki")
         for file in ["data/received/token", "k3s/server/token", "k3s/server/agent-token"] {
           try machine.write("secret\n", file)
         }
@@ -147,7 +147,7 @@ extension Program {
     func kubeadmForms() throws {
       try withMachine { machine in
         try machine.write("", "init.yaml")
-        try makeAuthority(machine, "kubernetes/pki")
+        try makeCA(machine, "kubernetes/pki")
         for _ in 0..<2 {
           let outcome = try machine.run("kubeadm", "formed", about: "n2", isSelf: true)
           #expect(outcome.code == 0, "\(outcome)")
@@ -179,7 +179,7 @@ extension Program {
         let without = try machine.run("kubeadm", "joined", about: "n2", isSelf: true)
         #expect(without.code == 1 && without.err.contains("no token"), "\(without)")
         #expect(try machine.takeCommands().isEmpty)
-        try makeAuthority(machine, "data/received/pki")
+        try makeCA(machine, "data/received/pki")
         try machine.write("abcdef.0123456789abcdef\n", "data/received/token")
         let outcome = try machine.run("kubeadm", "joined", about: "n2", isSelf: true)
         #expect(outcome.code == 0, "\(outcome)")
@@ -207,7 +207,7 @@ extension Program {
     )
     func kubeadmWorkers() throws {
       try withMachine { machine in
-        try makeAuthority(machine, "data/received/pki")
+        try makeCA(machine, "data/received/pki")
         try machine.write("abcdef.0123456789abcdef\n", "data/received/token")
         // The defaults that an older kubeadm prints.
         try machine.write(
@@ -237,7 +237,7 @@ extension Program {
             "kubectl --kubeconfig \(machine.path("kubernetes/admin.conf")) delete node n3 "
               + "--ignore-not-found"
           ])
-        try makeAuthority(machine, "kubernetes/pki")
+        try makeCA(machine, "kubernetes/pki")
         try machine.write("oldone.0123456789abcdef\n", "data/bundle/worker/token")
         #expect(try machine.run("kubeadm", "removed", about: "n3", isSelf: false).code == 0)
         #expect(try machine.takeCommands().contains("kubeadm token delete oldone"))

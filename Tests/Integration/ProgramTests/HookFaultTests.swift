@@ -9,7 +9,7 @@ extension ProgramInTrouble {
   struct HookFaultTests {
     /// Returns the path of a file. Some hooks fail until it exists.
     private func gateFile(_ node: Node) -> String {
-      node.folder.appendingPathComponent("open").path
+      node.directory.appendingPathComponent("open").path
     }
     private func openGate(_ node: Node) throws {
       try "".write(toFile: gateFile(node), atomically: true, encoding: .utf8)
@@ -88,10 +88,10 @@ extension ProgramInTrouble {
           try await node.succeed("status").contains("may be written by others")
         }
         #expect(node.hookTrace.isEmpty)
-        #expect(node.log.contains("run: chmod go-w \(node.hooksFolder)/10-open"))
+        #expect(node.log.contains("run: chmod go-w \(node.hooksDirectory)/10-open"))
         #expect(try await node.run("doctor", "--check", "HOOK-01").code == 1)
         try FileManager.default.setAttributes(
-          [.posixPermissions: 0o700], ofItemAtPath: node.hooksFolder + "/10-open")
+          [.posixPermissions: 0o700], ofItemAtPath: node.hooksDirectory + "/10-open")
         try await eventually("both have run") {
           node.finishedHooks.starts(with: ["10-open formed n2", "20-b formed n2"])
         }
@@ -115,10 +115,10 @@ extension ProgramInTrouble {
           try await node.succeed("status").contains("10-hangs failed")
         }
         #expect(try await node.succeed("status").contains("not done after 1 s"))
-        try FileManager.default.removeItem(atPath: node.hooksFolder + "/10-hangs")
+        try FileManager.default.removeItem(atPath: node.hooksDirectory + "/10-hangs")
         try await eventually("the next one runs") { node.finishedHooks.contains("20-b formed n1") }
         let bad = try await MusterProcess(
-          ["agent", "--data-dir", node.data + "2", "--hook-timeout", "soon"], in: sandbox.folder
+          ["agent", "--data-dir", node.data + "2", "--hook-timeout", "soon"], in: sandbox.directory
         ).result()
         #expect(bad.code == 2 && bad.err.contains("--hook-timeout"), "\(bad)")
       }
@@ -184,13 +184,13 @@ extension ProgramInTrouble {
         try await node.start()
         let string = try await cluster.invitation()
         let arguments = ["join", string, "--data-dir", node.data] + (isWorker ? ["--worker"] : [])
-        let join = try MusterProcess(arguments, in: sandbox.folder)
+        let join = try MusterProcess(arguments, in: sandbox.directory)
         try await Task.sleep(for: .milliseconds(milliseconds))
         node.kill()
         _ = try await join.result()
         try node.launch()
         try await eventually("the join is done") {
-          try await MusterProcess(arguments, in: sandbox.folder).result().code == 0
+          try await MusterProcess(arguments, in: sandbox.directory).result().code == 0
         }
         #expect(node.finishedHooks.contains("10-a joined n2"), "\(node.hookTrace)")
 

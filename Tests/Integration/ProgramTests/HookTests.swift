@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 extension Node {
-  var hooksFolder: String { data + "/hooks.d" }
+  var hooksDirectory: String { data + "/hooks.d" }
 
   /// Installs a hook: a shell script that records its input and environment, and then runs `body`.
   func addHook(_ name: String, _ body: String = "", mode: Int = 0o700) throws {
@@ -12,7 +12,8 @@ extension Node {
     try files.createDirectory(
       atPath: data, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
     try files.createDirectory(
-      atPath: hooksFolder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700]
+      atPath: hooksDirectory, withIntermediateDirectories: true,
+      attributes: [.posixPermissions: 0o700]
     )
     let text = """
       #!/bin/bash
@@ -25,10 +26,10 @@ extension Node {
 
       """
     // Renamed into place, because the agent may read it at any moment.
-    let path = folder.appendingPathComponent("\(self.name)-\(name).new").path
+    let path = directory.appendingPathComponent("\(self.name)-\(name).new").path
     try text.write(toFile: path, atomically: true, encoding: .utf8)
     try files.setAttributes([.posixPermissions: mode], ofItemAtPath: path)
-    _ = rename(path, hooksFolder + "/" + name)
+    _ = rename(path, hooksDirectory + "/" + name)
   }
 
   /// The content of hooks.json.
@@ -41,7 +42,7 @@ extension Node {
   }
 
   private func lines(_ suffix: String) -> [String] {
-    let path = folder.appendingPathComponent("\(name).\(suffix)").path
+    let path = directory.appendingPathComponent("\(name).\(suffix)").path
     return ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "").split(separator: "\n")
       .map(String.init)
   }

@@ -19,7 +19,7 @@ extension ProgramInTrouble {
     ) {
       let nodes = try await sandbox.startCluster(3)
       let token = String(try await nodes[0].succeed("add-node", "--format", "token").prefix(32))
-      let file = sandbox.folder.appendingPathComponent("old.muster").path
+      let file = sandbox.directory.appendingPathComponent("old.muster").path
       try await nodes[0].succeed("export", file)
       return (nodes, token, file)
     }
@@ -92,7 +92,7 @@ extension ProgramInTrouble {
     func refused() async throws {
       try await withSandbox { sandbox in
         let (old, _, file) = try await oldCluster(sandbox)
-        func path(_ name: String) -> String { sandbox.folder.appendingPathComponent(name).path }
+        func path(_ name: String) -> String { sandbox.directory.appendingPathComponent(name).path }
         try await old[0].succeed("export", "--redact", path("redacted"))
         try await old[0].succeed("export", "--range", "3..", path("part"))
         let bytes = try Data(contentsOf: URL(fileURLWithPath: file))
@@ -130,7 +130,7 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let old = try await sandbox.startNode("n1")
         for _ in 0..<4 { try await old.succeed("add-node") }
-        let file = sandbox.folder.appendingPathComponent("backup").path
+        let file = sandbox.directory.appendingPathComponent("backup").path
         try await old.succeed("export", file)
         let last = try #require(try await old.events().last).index
         let bytes = try Data(contentsOf: URL(fileURLWithPath: file))
@@ -164,7 +164,7 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let other = try await sandbox.startNode("n1")
         for _ in 0..<5 { try await other.succeed("add-node") }
-        let file = sandbox.folder.appendingPathComponent("old.muster").path
+        let file = sandbox.directory.appendingPathComponent("old.muster").path
         try await other.succeed("export", file)
         // The node has run before, and is a cluster of its own.
         let node = try await sandbox.startNode("m1")

@@ -35,7 +35,7 @@ extension ProgramInTrouble.IncidentTests {
     "Connection strings with IPv6 addresses work as printed, and so do names in their place")
   func names() async throws {  // #4614 #3751 #1751 #4396, PR #5521
     try await withSandbox { sandbox in
-      let n1 = Node("n1", "::1", in: sandbox.folder)
+      let n1 = Node("n1", "::1", in: sandbox.directory)
       defer { n1.kill() }
       n1.flags = ["--cluster-port", "25611", "--datastore-port", "19611"]
       n1.flags += ["--apiserver-port", "16611", "--extra-address", "127.0.0.1"]

@@ -146,7 +146,7 @@ extension ProgramInTrouble {
         #expect(left.code == 7 && Self.errorLine(left).contains("leave --local"), "\(left)")
         let pending = try await n1.run("doctor", "--check", "DIR-07")
         #expect(pending.out.contains("fix: muster leave --cancel"), "\(pending)")
-        let file = sandbox.folder.appendingPathComponent("last.muster").path
+        let file = sandbox.directory.appendingPathComponent("last.muster").path
         try await n1.succeed("export", file)
         let before = try await n1.events()
         n1.kill()

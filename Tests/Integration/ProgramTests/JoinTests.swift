@@ -16,7 +16,7 @@ extension Program {
         let own = try await node.status().cluster
         func refused(_ string: String, _ reason: String, _ flags: String...) async throws {
           let outcome = try await MusterProcess(
-            ["join", string, "--data-dir", node.data] + flags, in: sandbox.folder
+            ["join", string, "--data-dir", node.data] + flags, in: sandbox.directory
           ).result()
           #expect(outcome.code == 6, "\(reason): \(outcome)")
           #expect(outcome.err.contains(reason), "\(reason): \(outcome)")
@@ -143,7 +143,7 @@ extension Program {
         let arguments = [
           "agent", "--name", "n1", "--address", twin.address, "--data-dir", twin.data,
         ]
-        let agent = try MusterProcess(arguments, in: sandbox.folder)
+        let agent = try MusterProcess(arguments, in: sandbox.directory)
         defer { kill(agent.id, SIGKILL) }
         try await eventually("the agent answers") {
           try await twin.run("status", "--wait-ready", "-t", "1").code == 0
@@ -207,7 +207,7 @@ extension Program {
         #expect(again.err.contains("a copy of w1, stop its agent, move \(worker.data)"), "\(again)")
         for arguments in [["add-node"], ["remove-node", "n1"]] {
           let outcome = try await MusterProcess(
-            arguments + ["--data-dir", worker.data], in: sandbox.folder
+            arguments + ["--data-dir", worker.data], in: sandbox.directory
           ).result()
           #expect(outcome.code == 6 && outcome.err.contains("worker"), "\(outcome)")
         }

@@ -117,7 +117,7 @@ extension ProgramInTrouble {
       "A name that does not resolve is reported; of several addresses the one that answers is used")
     func names() async throws {
       try await withSandbox { sandbox in
-        let cluster = Node("n1", "127.0.0.1", in: sandbox.folder)
+        let cluster = Node("n1", "127.0.0.1", in: sandbox.directory)
         defer { cluster.kill() }
         let ports = (0..<3).map { String(25700 + Int(getpid()) % 1000 * 3 + $0) }
         cluster.flags = [
@@ -279,9 +279,9 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let cluster = try await sandbox.startNode("ubuntu")
         let twin = Node(
-          "ubuntu", Sandbox.makeAddress(), in: sandbox.folder.appendingPathComponent("b"))
+          "ubuntu", Sandbox.makeAddress(), in: sandbox.directory.appendingPathComponent("b"))
         try FileManager.default.createDirectory(
-          at: twin.folder, withIntermediateDirectories: true)
+          at: twin.directory, withIntermediateDirectories: true)
         #expect(try await cluster.stop() == 0)
         try FileManager.default.copyItem(atPath: cluster.data, toPath: twin.data)
         defer { twin.kill() }

@@ -11,9 +11,9 @@ struct Kubectl {
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
     let environment = ProcessInfo.processInfo.environment
-    let folders = (environment["PATH"] ?? "/usr/bin").split(separator: ":")
+    let directories = (environment["PATH"] ?? "/usr/bin").split(separator: ":")
     var paths = [environment["KUBECTL"]].compactMap { $0 }
-    if let program = folders.map({ "\($0)/kubectl" }).first(where: isProgram) {
+    if let program = directories.map({ "\($0)/kubectl" }).first(where: isProgram) {
       let real = URL(fileURLWithPath: program).resolvingSymlinksInPath().path
       let siblings = (27...40).map { "\(real).1.\($0)" }.filter(isProgram)
       // The oldest and the newest version are enough: those between them send no other requests.
@@ -30,27 +30,27 @@ struct Kubectl {
 
   let program: String
   let kubeconfig: String
-  let folder: URL
+  let directory: URL
 
   init(_ program: String, _ node: Node) {
     self.program = program
     kubeconfig = node.data + "/kubeconfig"
-    folder = node.folder
+    directory = node.directory
   }
 
   private func commandLine(_ arguments: [String]) -> [String] {
     // kubectl caches discovery for hours, so each test has an empty cache.
-    ["--kubeconfig", kubeconfig, "--cache-dir", folder.path + "/kube-cache"] + arguments
+    ["--kubeconfig", kubeconfig, "--cache-dir", directory.path + "/kube-cache"] + arguments
   }
 
   /// Starts a command.
   func startCommand(_ arguments: String...) throws -> Tool {
-    try Tool(program, commandLine(arguments), folder)
+    try Tool(program, commandLine(arguments), directory)
   }
 
   /// Runs a command, and returns its outcome.
   func run(_ arguments: String...) async throws -> Program.CommandResult {
-    try await Tool(program, commandLine(arguments), folder).result()
+    try await Tool(program, commandLine(arguments), directory).result()
   }
 
   /// Runs a command that must succeed, and returns its output.
@@ -58,7 +58,7 @@ struct Kubectl {
   func succeed(
     _ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation
   ) async throws -> String {
-    let outcome = try await Tool(program, commandLine(arguments), folder).result()
+    let outcome = try await Tool(program, commandLine(arguments), directory).result()
     try #require(
       outcome.code == 0, "\(program) \(arguments): \(outcome)", sourceLocation: sourceLocation)
     return outcome.out
@@ -74,15 +74,15 @@ final class Tool {
 
   /// - Parameter holdsInput: Whether standard input stays open for the lifetime of this object.
   init(
-    _ program: String, _ arguments: [String], _ folder: URL, holdsInput: Bool = false
+    _ program: String, _ arguments: [String], _ directory: URL, holdsInput: Bool = false
   ) throws {
     let name = UUID().uuidString
-    out = folder.appendingPathComponent(name + ".out")
-    err = folder.appendingPathComponent(name + ".err")
+    out = directory.appendingPathComponent(name + ".out")
+    err = directory.appendingPathComponent(name + ".err")
     for file in [out, err] { try Data().write(to: file) }
     process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
     process.arguments = [program] + arguments
-    process.environment = ["PATH": "/usr/sbin:/sbin:/usr/bin:/bin", "HOME": folder.path]
+    process.environment = ["PATH": "/usr/sbin:/sbin:/usr/bin:/bin", "HOME": directory.path]
     input = holdsInput ? Pipe() : nil
     process.standardInput = input ?? FileHandle.nullDevice
     let files = [try FileHandle(forWritingTo: out), try FileHandle(forWritingTo: err)]
@@ -147,7 +147,7 @@ struct KubernetesClient {
     let files = try names.map { name -> String in
       let line = try #require(text.split(separator: "\n").first { $0.contains(name + ": ") })
       let data = try #require(Data(base64Encoded: String(line.split(separator: " ")[1])))
-      let file = node.folder.appendingPathComponent("\(node.name).\(name)")
+      let file = node.directory.appendingPathComponent("\(node.name).\(name)")
       try data.write(to: file)
       return file.path
     }
@@ -167,7 +167,7 @@ struct KubernetesClient {
     try Tool(
       "curl",
       ["-sN", "-m", "50", "-w", "\n%{http_code}"] + credentials + more
-        + ["https://\(node.address):16443\(path)"], node.folder)
+        + ["https://\(node.address):16443\(path)"], node.directory)
   }
 
   func get(_ path: String, _ more: String...) async throws -> Answer {

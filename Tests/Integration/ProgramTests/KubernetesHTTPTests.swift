@@ -14,14 +14,14 @@ extension Program {
     func anonymous() async throws {
       try await withSandbox { sandbox in
         let n1 = try await sandbox.startNode("n1")
-        let key = sandbox.folder.path + "/stranger.key"
-        let certificate = sandbox.folder.path + "/stranger.crt"
+        let key = sandbox.directory.path + "/stranger.key"
+        let certificate = sandbox.directory.path + "/stranger.crt"
         let made = try await Tool(
           "openssl",
           [
             "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
             "-subj", "/O=system:masters/CN=admin", "-keyout", key, "-out", certificate,
-          ], sandbox.folder
+          ], sandbox.directory
         ).result()
         try #require(made.code == 0, "\(made)")
         for credentials in [["-k"], ["-k", "--cert", certificate, "--key", key]] {
@@ -75,7 +75,7 @@ extension Program {
             [
               "-skN", "-m", "60", "--cert", identity + ".crt", "--key", identity + ".key",
               "https://\(n1.address):\(path)",
-            ], sandbox.folder)
+            ], sandbox.directory)
         }
         let streams = [
           try open(w1, "16443/api/v1/nodes?watch=1"),
@@ -166,7 +166,7 @@ extension Program {
           let outcome = try await Tool(
             "curl",
             ["-s", "-m", "50", "-w", "\n%{http_code}"] + client.credentials + more
-              + ["https://\(n1.address):16443\(path)"], sandbox.folder
+              + ["https://\(n1.address):16443\(path)"], sandbox.directory
           ).result()
           #expect(outcome.lines.last == "\(code)", "\(path) \(more): \(outcome)")
           #expect(
@@ -303,15 +303,15 @@ extension Program {
     func proxies(_ given: [String: String]) async throws {
       try await withSandbox { sandbox in
         let n1 = try await sandbox.startNode("n1")
-        let program = sandbox.folder.appendingPathComponent("kubectl")
+        let program = sandbox.directory.appendingPathComponent("kubectl")
         try "#!/bin/sh\nenv\n".write(to: program, atomically: true, encoding: .utf8)
         try FileManager.default.setAttributes(
           [.posixPermissions: 0o755], ofItemAtPath: program.path)
         let proxy = ["HTTPS_PROXY": "http://192.0.2.1:3128"]
         let outcome = try await MusterProcess(
-          ["kubectl", "get", "nodes", "--data-dir", n1.data], in: sandbox.folder,
+          ["kubectl", "get", "nodes", "--data-dir", n1.data], in: sandbox.directory,
           environment: given.merging(proxy) { $1 },
-          launcher: ["/usr/bin/env", "PATH=\(sandbox.folder.path):/usr/bin:/bin"]
+          launcher: ["/usr/bin/env", "PATH=\(sandbox.directory.path):/usr/bin:/bin"]
         ).result()
         let expected: [String: String] =
           switch (given["NO_PROXY"], given["no_proxy"]) {
@@ -336,7 +336,7 @@ extension Program {
         for node in [n1, w1] {
           func run(_ arguments: String...) async throws -> CommandResult {
             try await MusterProcess(
-              ["kubectl"] + arguments, in: sandbox.folder,
+              ["kubectl"] + arguments, in: sandbox.directory,
               environment: ["MUSTER_DATA_DIR": node.data],
               launcher: ["/usr/bin/env", "PATH=/nowhere"]
             ).result()

@@ -67,7 +67,7 @@ extension Program {
       #expect(try await kubectl.succeed("cluster-info").contains("is running at"))
       #expect(try await kubectl.succeed("version").contains("muster-"))
       #expect(try await kubectl.succeed("get", "--raw", "/readyz") == "ok")
-      let object = kubectl.folder.appendingPathComponent("node.yaml")
+      let object = kubectl.directory.appendingPathComponent("node.yaml")
       try Data("{apiVersion: v1, kind: Node, metadata: {name: n1, labels: {a: b}}}".utf8)
         .write(to: object)
       let refused: [(arguments: [String], message: String)] = [
@@ -92,7 +92,7 @@ extension Program {
           || cordoned.err.contains("muster remove-node"), "\(cordoned)")
       for (arguments, message) in refused {
         let outcome = try await Tool(
-          kubectl.program, ["--kubeconfig", kubectl.kubeconfig] + arguments, kubectl.folder
+          kubectl.program, ["--kubeconfig", kubectl.kubeconfig] + arguments, kubectl.directory
         ).result()
         #expect(outcome.err.contains(message), "\(arguments): \(outcome)")
       }

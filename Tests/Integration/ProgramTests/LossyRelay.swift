@@ -28,27 +28,29 @@ final class LossyRelay {
     """
 
   let address = Sandbox.makeAddress()
-  private let folder: String
+  private let directory: String
   private let process = Process()
 
   init(to target: String, passing count: Int, in sandbox: Sandbox) async throws {
-    folder = sandbox.folder.path
+    directory = sandbox.directory.path
     process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-    process.arguments = ["python3", "-c", Self.program, address, target, "\(count)", folder]
+    process.arguments = ["python3", "-c", Self.program, address, target, "\(count)", directory]
     try process.run()
     try await eventually("the relay listens") {
-      FileManager.default.fileExists(atPath: folder + "/losses")
+      FileManager.default.fileExists(atPath: directory + "/losses")
     }
   }
 
   /// The number of connections that it has closed.
   var losses: Int {
     get throws {
-      try String(contentsOfFile: folder + "/losses", encoding: .utf8).count(where: \.isNewline)
+      try String(contentsOfFile: directory + "/losses", encoding: .utf8).count(where: \.isNewline)
     }
   }
 
-  func mend() throws { try "".write(toFile: folder + "/mended", atomically: true, encoding: .utf8) }
+  func mend() throws {
+    try "".write(toFile: directory + "/mended", atomically: true, encoding: .utf8)
+  }
 
   func end() { kill(process.processIdentifier, SIGKILL) }
 }

@@ -141,7 +141,7 @@ extension Program {
         node.launcher = container
         try await node.start()
         let arguments = ["events", "--data-dir", node.data]
-        let outcome = try await MusterProcess(arguments, in: sandbox.folder, launcher: container)
+        let outcome = try await MusterProcess(arguments, in: sandbox.directory, launcher: container)
           .result()
         #expect(outcome.code == 0 && outcome.out.contains("cluster.formed"), "\(outcome)")
         let mount = "mount --bind $0 $0 && mount -o remount,bind,ro $0 && exec \"$@\""
@@ -149,7 +149,7 @@ extension Program {
         let client = Appender([node], from: 0)
         for _ in 0..<20 {
           let outcome = try await MusterProcess(
-            ["verify", "--data-dir", node.data], in: sandbox.folder,
+            ["verify", "--data-dir", node.data], in: sandbox.directory,
             launcher: container + ["sh", "-c", mount, node.data]
           ).result()
           #expect(outcome.code == 0, "\(outcome)")

@@ -7,9 +7,10 @@ extension Program {
   @Suite("The manual")
   struct ManualTests {
     static let pages: [String] = {
-      let folder = "Sources/Manual"
-      let names = FileManager.default.subpaths(atPath: root.path + "/" + folder) ?? []
-      return ["README.md"] + names.filter { $0.hasSuffix(".md") }.sorted().map { "\(folder)/\($0)" }
+      let directory = "Sources/Manual"
+      let names = FileManager.default.subpaths(atPath: root.path + "/" + directory) ?? []
+      return ["README.md"]
+        + names.filter { $0.hasSuffix(".md") }.sorted().map { "\(directory)/\($0)" }
     }()
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent()
@@ -38,10 +39,10 @@ extension Program {
     }
 
     private func readInterface() async throws -> PublicInterface {
-      let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
-      try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-      defer { try? FileManager.default.removeItem(at: folder) }
-      let help = try await MusterProcess(["--experimental-dump-help"], in: folder).result()
+      let directory = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
+      try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
+      defer { try? FileManager.default.removeItem(at: directory) }
+      let help = try await MusterProcess(["--experimental-dump-help"], in: directory).result()
       var interface = PublicInterface()
       try interface.add(help: help.out)
       return interface
@@ -84,8 +85,8 @@ extension Program {
           }
           let result = try await MusterProcess(
             words + ["--data-dir", node.data].filter { _ in words.first != "kubectl" },
-            in: sandbox.folder, environment: ["MUSTER_DATA_DIR": node.data],
-            launcher: ["/usr/bin/env", "-C", sandbox.folder.path]
+            in: sandbox.directory, environment: ["MUSTER_DATA_DIR": node.data],
+            launcher: ["/usr/bin/env", "-C", sandbox.directory.path]
           ).result()
           #expect(result.code == example.exitCode, "\(example): \(result)")
           if let match = result.out.firstMatch(of: ManualPage.joinString) {

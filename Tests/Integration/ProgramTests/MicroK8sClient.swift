@@ -9,13 +9,13 @@ struct MicroK8sClient {
   let name: String
   let address: String
   /// Contains ca.crt, kubelet.crt and .key, proxy.crt and .key, and reply.json after a join.
-  let folder: URL
+  let directory: URL
 
   init(_ name: String, _ sandbox: Sandbox) throws {
     self.name = name
     address = Sandbox.makeAddress()
-    folder = sandbox.folder.appendingPathComponent(name)
-    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+    directory = sandbox.directory.appendingPathComponent(name)
+    try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
   }
 
   private static let program = """
@@ -84,15 +84,16 @@ struct MicroK8sClient {
     let host = String(connection.prefix { $0 != ":" })
     return try await Tool(
       "python3",
-      ["-c", Self.program, address, name, connection, signer ?? host, folder.path, worker], folder
+      ["-c", Self.program, address, name, connection, signer ?? host, directory.path, worker],
+      directory
     ).result()
   }
 
   /// Returns curl's arguments to authenticate with one of the certificates.
   func credentials(_ kind: String) -> [String] {
     [
-      "--cacert", folder.path + "/ca.crt", "--cert", folder.path + "/\(kind).crt", "--key",
-      folder.path + "/\(kind).key",
+      "--cacert", directory.path + "/ca.crt", "--cert", directory.path + "/\(kind).crt", "--key",
+      directory.path + "/\(kind).key",
     ]
   }
 
@@ -101,7 +102,7 @@ struct MicroK8sClient {
   func post(
     _ path: String, to node: Node, _ body: String, from: String? = nil, method: String = "POST"
   ) async throws -> (code: Int, body: String) {
-    let file = folder.appendingPathComponent(UUID().uuidString)
+    let file = directory.appendingPathComponent(UUID().uuidString)
     try body.write(to: file, atomically: true, encoding: .utf8)
     let outcome = try await Tool(
       "curl",
@@ -109,7 +110,7 @@ struct MicroK8sClient {
         "-sk", "-m", "40", "-w", "%{http_code}", "-X", method, "--interface", from ?? address,
         "-H", "Content-type: application/json", "--data-binary", "@" + file.path,
         "https://\(node.address):25000\(path)",
-      ], folder
+      ], directory
     ).result()
     let code = try #require(Int(outcome.out.suffix(3)), "\(outcome)")
     return (code, String(outcome.out.dropLast(3).drop { $0.isNewline }.trimmed))
@@ -120,11 +121,11 @@ struct MicroK8sClient {
     async throws
     -> String
   {
-    let file = folder.path + "/other.csr"
+    let file = directory.path + "/other.csr"
     let result = try await Tool(
       "openssl",
       ["req", "-new", "-nodes", "-newkey"] + key + ["-subj", subject, "-out", file]
-        + ["-keyout", folder.path + "/other.key"] + more, folder
+        + ["-keyout", directory.path + "/other.key"] + more, directory
     ).result()
     try #require(result.code == 0, "\(result)")
     return try String(contentsOfFile: file, encoding: .utf8)

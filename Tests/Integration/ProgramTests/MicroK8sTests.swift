@@ -17,7 +17,7 @@ extension Program {
       token: String, string: String
     ) {
       let outcome = try await MusterProcess(
-        ["add-node", "--format", "short", "--data-dir", node.data] + flags, in: node.folder
+        ["add-node", "--format", "short", "--data-dir", node.data] + flags, in: node.directory
       ).result()
       let string = try #require(
         outcome.out.split(whereSeparator: \.isWhitespace).first { $0.contains(":25000/") })
@@ -31,8 +31,8 @@ extension Program {
       return node
     }
 
-    private func openssl(_ words: [String], _ folder: URL) async throws -> CommandResult {
-      try await Tool("openssl", words, folder).result()
+    private func openssl(_ words: [String], _ directory: URL) async throws -> CommandResult {
+      try await Tool("openssl", words, directory).result()
     }
 
     /// Expects that the worker's certificates are valid for the Kubernetes API, and not for
@@ -40,12 +40,12 @@ extension Program {
     private func expectCredentials(
       of worker: MicroK8sClient, at n1: Node, controlPlane: [Node]
     ) async throws {
-      let ca = worker.folder.path + "/ca.crt"
+      let ca = worker.directory.path + "/ca.crt"
       for kind in ["kubelet", "proxy"] {
-        let leaf = worker.folder.path + "/\(kind).crt"
+        let leaf = worker.directory.path + "/\(kind).crt"
         let verified = try await openssl(
           ["verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", ca, leaf],
-          worker.folder)
+          worker.directory)
         #expect(verified.code == 0, "\(verified)")
         let client = KubernetesClient(n1, credentials: worker.credentials(kind))
         let answer = try await client.get(endpointSlicesPath)
@@ -56,9 +56,9 @@ extension Program {
       }
       let names = try await openssl(
         [
-          "x509", "-in", worker.folder.path + "/kubelet.crt", "-noout", "-ext",
+          "x509", "-in", worker.directory.path + "/kubelet.crt", "-noout", "-ext",
           "subjectAltName,extendedKeyUsage", "-enddate", "-subject",
-        ], worker.folder)
+        ], worker.directory)
       // The request also names a control-plane node's address, which must be left out.
       #expect(
         names.out.contains("DNS:wk1, IP Address:\(worker.address), IP Address:192.0.2.77\n"),
@@ -70,9 +70,9 @@ extension Program {
           "curl",
           [
             "-sk", "-o", "/dev/null", "-w", "%{http_code}", "--cert",
-            worker.folder.path + "/kubelet.crt", "--key", worker.folder.path + "/kubelet.key",
+            worker.directory.path + "/kubelet.crt", "--key", worker.directory.path + "/kubelet.key",
             "https://\(n1.address):25000\(path)",
-          ], worker.folder
+          ], worker.directory
         ).result()
         #expect(answer.out == "403" || path == "/v1/self", "\(path): \(answer)")
       }

@@ -30,7 +30,7 @@ final class MixedCluster {
     }
   }
 
-  /// The folder with the programs that `tools/build-release` builds.
+  /// The directory with the programs that `tools/build-release` builds.
   static let releasedPath = ProcessInfo.processInfo.environment["RELEASED_PROGRAMS"]
 
   let sandbox: Sandbox

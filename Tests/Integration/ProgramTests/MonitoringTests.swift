@@ -11,15 +11,15 @@ extension Program {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
-    private static let folder = root.appending(path: "tools/monitoring")
+    private static let directory = root.appending(path: "tools/monitoring")
 
     /// Prometheus' program to check rules: the one in PROMTOOL, in PATH, or from tools/test.
     static let promtool: String? = {
       let environment = ProcessInfo.processInfo.environment
-      let folders = (environment["PATH"] ?? "/usr/bin").split(separator: ":").map(String.init)
+      let directories = (environment["PATH"] ?? "/usr/bin").split(separator: ":").map(String.init)
       let paths =
         [environment["PROMTOOL"]].compactMap { $0 }
-        + (folders + [root.path + "/.build/tools"]).map { $0 + "/promtool" }
+        + (directories + [root.path + "/.build/tools"]).map { $0 + "/promtool" }
       return paths.first { FileManager.default.isExecutableFile(atPath: $0) }
     }()
 
@@ -30,7 +30,7 @@ extension Program {
       let words =
         Array(node.launcher.dropFirst())
         + ["curl", "--silent", "--write-out", "\n%{http_code}", url] + options
-      let answer = try await Tool(words[0], Array(words.dropFirst()), node.folder).result().out
+      let answer = try await Tool(words[0], Array(words.dropFirst()), node.directory).result().out
       let end = answer.lastIndex(of: "\n") ?? answer.startIndex
       return (String(answer[end...].dropFirst()), String(answer[..<end]))
     }
@@ -48,7 +48,7 @@ extension Program {
         let worker = sandbox.addNode("w1")
         for node in [node, worker] {
           node.flags = ["--metrics", "\(node.address):25001"]
-          if node === worker { node.flags += ["--kubernetes", sandbox.folder.path] }
+          if node === worker { node.flags += ["--kubernetes", sandbox.directory.path] }
           try await node.start()
         }
         try await node.admit(worker, worker: true)
@@ -68,15 +68,15 @@ extension Program {
           served.formUnion(described)
           #expect(try await page("http://\(node.address):25001/v1/status", on: node).code == "404")
           guard let promtool = Self.promtool else { continue }
-          let file = sandbox.folder.appending(path: "metrics")
+          let file = sandbox.directory.appending(path: "metrics")
           try (answer.text + "\n").write(to: file, atomically: true, encoding: .utf8)
           let check = try await Tool(
-            "sh", ["-c", "\"$0\" check metrics <\"$1\"", promtool, file.path], sandbox.folder
+            "sh", ["-c", "\"$0\" check metrics <\"$1\"", promtool, file.path], sandbox.directory
           ).result()
           #expect(check.code == 0, "\(check)")
         }
         for name in ["alerts.yaml", "dashboard.json"] {
-          let text = try String(contentsOf: Self.folder.appending(path: name), encoding: .utf8)
+          let text = try String(contentsOf: Self.directory.appending(path: name), encoding: .utf8)
           let used = Set(text.matches(of: /muster_\w+/).map { Self.withoutSuffix(String($0.0)) })
           #expect(used.count > 10 && used.subtracting(served).isEmpty, "\(name)")
         }
@@ -97,8 +97,8 @@ extension Program {
         for (words, name) in [
           (["check", "rules"], "alerts.yaml"), (["test", "rules"], "alerts.test.yaml"),
         ] {
-          let path = Self.folder.appending(path: name).path
-          let outcome = try await Tool(promtool, words + [path], sandbox.folder).result()
+          let path = Self.directory.appending(path: name).path
+          let outcome = try await Tool(promtool, words + [path], sandbox.directory).result()
           #expect(outcome.code == 0, "\(outcome)")
         }
       }

@@ -9,17 +9,18 @@ extension ProgramInTrouble {
     @Test("The network is repaired, and a failed reading moves neither the tunnel nor DNS")
     func noisyTools() async throws {
       try await withSandbox { sandbox in
-        let folder = sandbox.folder.path
+        let directory = sandbox.directory.path
         let machine = try MusterProcess(
-          [folder], in: sandbox.folder, launcher: ["/usr/bin/unshare", "--net", "--mount"],
+          [directory], in: sandbox.directory, launcher: ["/usr/bin/unshare", "--net", "--mount"],
           program: URL(fileURLWithPath: Sandbox.componentFixtures + "/noisy-machine"))
         defer { machine.end() }
-        try await eventually("the machine is ready") { access(folder + "/ready", F_OK) == 0 }
+        try await eventually("the machine is ready") { access(directory + "/ready", F_OK) == 0 }
         let inside = ["/usr/bin/nsenter", "--target", "\(machine.id)", "--net", "--mount"]
         func holds(_ script: String) -> Bool { succeeds(inside + ["sh", "-ec", script]) }
         let node = sandbox.addNode("n1", (address: "10.0.0.1", launcher: inside))
         let founded = try await MusterProcess(
-          ["init", "--from", folder + "/bin"] + node.arguments.dropFirst(), in: sandbox.folder,
+          ["init", "--from", directory + "/bin"] + node.arguments.dropFirst(),
+          in: sandbox.directory,
           launcher: inside
         ).result()
         try #require(founded.code == 0, "\(founded)")
@@ -34,13 +35,13 @@ extension ProgramInTrouble {
         try await eventually("the route is back", within: .seconds(120)) { holds(hasRoute) }
 
         _ = try await node.stop()
-        #expect(holds("touch \(folder)/blind; rm $(\(dnsFiles))"))
+        #expect(holds("touch \(directory)/blind; rm $(\(dnsFiles))"))
         try await node.start()
         try await node.waitUntil("kubernetes", "status", says: "ip: out of memory")
         try await eventually("DNS has its address") { holds(dnsFiles) }
         #expect(holds("ip link show muster0 | grep first"))
 
-        #expect(holds("ip link set muster0 type vxlan local 10.0.0.9; rm \(folder)/blind"))
+        #expect(holds("ip link set muster0 type vxlan local 10.0.0.9; rm \(directory)/blind"))
         try await eventually("a tunnel with a wrong source is replaced", within: .seconds(120)) {
           holds("ip -oneline link show muster0 | grep -v first")
         }

@@ -21,9 +21,9 @@ extension Sandbox {
     URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
     .deletingLastPathComponent().deletingLastPathComponent().path + "/Fixtures/components"
 
-  /// Returns a folder with stand-ins for the components of that release.
+  /// Returns a directory with stand-ins for the components of that release.
   func standIns(_ release: String) throws -> String {
-    let path = folder.path + "/" + release
+    let path = directory.path + "/" + release
     guard !FileManager.default.fileExists(atPath: path) else { return path }
     try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
     try release.write(toFile: path + "/version", atomically: true, encoding: .utf8)

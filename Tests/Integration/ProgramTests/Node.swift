@@ -7,7 +7,7 @@ final class Node {
   let name: String
   /// The agent's `--address`, left out if empty. A new value takes effect at the next start.
   var address: String
-  let folder: URL
+  let directory: URL
   let data: String
   /// The agent's flags in addition to name, address and data directory.
   var flags: [String] = []
@@ -20,11 +20,11 @@ final class Node {
   private(set) var agent: Program.MusterProcess?
   private var logs: [String] = []
 
-  init(_ name: String, _ address: String, in folder: URL) {
+  init(_ name: String, _ address: String, in directory: URL) {
     self.name = name
     self.address = address
-    self.folder = folder
-    data = folder.appendingPathComponent(name).path
+    self.directory = directory
+    data = directory.appendingPathComponent(name).path
   }
 
   // MARK: The agent
@@ -38,7 +38,7 @@ final class Node {
   func launch() throws {
     if let agent { logs.append(agent.err) }
     agent = try Program.MusterProcess(
-      arguments, in: folder, environment: environment, launcher: launcher, program: program)
+      arguments, in: directory, environment: environment, launcher: launcher, program: program)
   }
 
   /// Starts the agent and waits until it answers.
@@ -79,7 +79,7 @@ final class Node {
   /// The standard error of this agent and of earlier ones on this node.
   var log: String { logs.joined() + (agent?.err ?? "") }
 
-  /// Returns the path of a folder in `archive/` whose name has that prefix; nil if there is none.
+  /// Returns the path of a directory in `archive/` whose name has that prefix; nil if there is none.
   func archived(_ prefix: String) -> String? {
     let names = (try? FileManager.default.contentsOfDirectory(atPath: data + "/archive")) ?? []
     return names.first { $0.hasPrefix(prefix) }.map { "\(data)/archive/\($0)" }
@@ -94,7 +94,7 @@ final class Node {
 
   private func process(_ arguments: [String], input: String? = nil) throws -> Program.MusterProcess
   {
-    try .init(arguments + ["--data-dir", data], in: folder, input: input, program: program)
+    try .init(arguments + ["--data-dir", data], in: directory, input: input, program: program)
   }
 
   /// Runs a command on this node.
@@ -136,7 +136,7 @@ final class Node {
       [
         "--silent", "--insecure", "--cert", data + "/identity/node.crt", "--key",
         data + "/identity/node.key", "--data", body, "https://\(host.address):25000\(path)",
-      ], folder
+      ], directory
     ).result().out
   }
 

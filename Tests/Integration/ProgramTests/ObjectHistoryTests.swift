@@ -101,7 +101,7 @@ extension Program {
         try await node.putConfigMap("a\u{1b}[2J")
         let first = try await node.changes()
         #expect(first.count == 1 && !first[0].contains("\u{1b}"))
-        let file = sandbox.folder.path + "/objects"
+        let file = sandbox.directory.path + "/objects"
         try await node.succeed("datastore", "export", file)
         try await node.succeed("datastore", "import", file, "--force")
         try await node.waitUntil("history", says: "are missing ---")

@@ -11,38 +11,39 @@ extension Program {
       .deletingLastPathComponent().deletingLastPathComponent()
 
     /// Runs a command that must succeed, and returns its standard output.
-    private func run(_ words: String..., in folder: URL) async throws -> String {
+    private func run(_ words: String..., in directory: URL) async throws -> String {
       let path = ProcessInfo.processInfo.environment["PATH"] ?? ""
-      let outcome = try await Tool("env", ["PATH=\(path)"] + words, folder)
+      let outcome = try await Tool("env", ["PATH=\(path)"] + words, directory)
         .result(within: .seconds(600))
       try #require(outcome.code == 0, "\(words): \(outcome)")
       return outcome.out
     }
 
-    /// Returns the package that `MUSTER_PACKAGE` names, or makes one in `folder`.
-    private func package(in folder: URL) async throws -> String {
+    /// Returns the package that `MUSTER_PACKAGE` names, or makes one in `directory`.
+    private func package(in directory: URL) async throws -> String {
       if let path = ProcessInfo.processInfo.environment["MUSTER_PACKAGE"] { return path }
       let files = try await run(
         Self.root.path + "/tools/package", "--quick", "--program", Program.executable.path,
-        "--output", folder.path, in: folder)
+        "--output", directory.path, in: directory)
       return String(try #require(files.split(separator: "\n").first { $0.hasSuffix(".deb") }))
     }
 
     @Test("The package has a program that runs, its unit, completions, and a page for each command")
     func contents() async throws {
       try await withSandbox { sandbox in
-        let folder = sandbox.folder
-        let package = try await package(in: folder)
-        let system = folder.appending(path: "system").path
-        _ = try await run("dpkg-deb", "--extract", package, system, in: folder)
+        let directory = sandbox.directory
+        let package = try await package(in: directory)
+        let system = directory.appending(path: "system").path
+        _ = try await run("dpkg-deb", "--extract", package, system, in: directory)
 
-        let version = try await run(system + "/usr/bin/muster", "version", in: folder)
+        let version = try await run(system + "/usr/bin/muster", "version", in: directory)
           .prefix { $0 != "\n" }
-        let description = try await run("dpkg-deb", "--field", package, in: folder)
+        let description = try await run("dpkg-deb", "--field", package, in: directory)
         #expect(description.contains("Version: \(version.dropFirst("muster ".count))\n"))
         #expect(description.contains(/Depends: .*libc6/))
 
-        let help = try await run(system + "/usr/bin/muster", "--experimental-dump-help", in: folder)
+        let help = try await run(
+          system + "/usr/bin/muster", "--experimental-dump-help", in: directory)
         var interface = PublicInterface()
         try interface.add(help: help)
         let commands = interface.lines

@@ -55,9 +55,10 @@ extension Program {
         #expect(local.head.contains("frame-ancestors 'none'"))
         for path in ["/ui/", "/ui/events", "/v1/events"] {
           func status(withKeyOf other: Node) async throws -> String {
-            let folder = other.data + "/identity"
+            let directory = other.data + "/identity"
             return try await curl(
-              "--cert", folder + "/node.crt", "--key", folder + "/node.key", "--max-time", "2",
+              "--cert", directory + "/node.crt", "--key", directory + "/node.key", "--max-time",
+              "2",
               "https://\(node.address):25000\(path)", on: sandbox
             ).status
           }
@@ -127,7 +128,7 @@ extension Program {
         func stream(_ query: String, _ arguments: [String], until expected: String) async throws
           -> String
         {
-          let file = sandbox.folder.appendingPathComponent(UUID().uuidString)
+          let file = sandbox.directory.appendingPathComponent(UUID().uuidString)
           let process = Process()
           process.executableURL = URL(fileURLWithPath: "/usr/bin/curl")
           process.arguments =

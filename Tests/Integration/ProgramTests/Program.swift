@@ -50,30 +50,32 @@ extension Program {
   /// A process that runs the executable.
   final class MusterProcess {
     let process = Process()
-    private let folder: URL
+    private let directory: URL
     private let name: String
 
     /// - Parameters:
     ///   - environment: variables in addition to PATH. No others are inherited.
     ///   - launcher: a command that runs the executable, which is appended to it.
     init(
-      _ arguments: [String], in folder: URL, environment: [String: String] = [:],
+      _ arguments: [String], in directory: URL, environment: [String: String] = [:],
       input: String? = nil, launcher: [String] = [], program: URL = Program.executable
     ) throws {
-      self.folder = folder
+      self.directory = directory
       name = UUID().uuidString
       let words = launcher + [program.path] + arguments
       process.executableURL = URL(fileURLWithPath: words[0])
       process.arguments = Array(words.dropFirst())
       process.environment = environment.merging(["PATH": "/usr/sbin:/sbin:/usr/bin:/bin"]) { $1 }
-      var files = [try Self.file(folder, name + ".out"), try Self.file(folder, name + ".err")]
+      var files = [
+        try Self.file(directory, name + ".out"), try Self.file(directory, name + ".err"),
+      ]
       // The child has its own descriptors. Foundation never closes ours, and crashes when a process
       // with more than about 1,360 open files starts another one.
       defer { for file in files { try? file.close() } }
       process.standardOutput = files[0]
       process.standardError = files[1]
       if let input {
-        let file = folder.appendingPathComponent(name + ".in")
+        let file = directory.appendingPathComponent(name + ".in")
         try Data(input.utf8).write(to: file)
         files.append(try FileHandle(forReadingFrom: file))
         process.standardInput = files[2]
@@ -83,8 +85,8 @@ extension Program {
       try process.run()
     }
 
-    private static func file(_ folder: URL, _ name: String) throws -> FileHandle {
-      let url = folder.appendingPathComponent(name)
+    private static func file(_ directory: URL, _ name: String) throws -> FileHandle {
+      let url = directory.appendingPathComponent(name)
       try Data().write(to: url)
       return try FileHandle(forWritingTo: url)
     }
@@ -95,7 +97,8 @@ extension Program {
     var out: String { text(".out") }
     var err: String { text(".err") }
     private func text(_ suffix: String) -> String {
-      (try? String(contentsOf: folder.appendingPathComponent(name + suffix), encoding: .utf8)) ?? ""
+      (try? String(contentsOf: directory.appendingPathComponent(name + suffix), encoding: .utf8))
+        ?? ""
     }
 
     /// Waits until the process exits. After `limit`, kills it and throws.

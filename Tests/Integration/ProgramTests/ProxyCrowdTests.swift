@@ -46,7 +46,7 @@ extension Program {
       """
 
     private func python(_ sandbox: Sandbox, _ words: String...) throws -> Tool {
-      try Tool("python3", ["-c", Self.script] + words, sandbox.folder)
+      try Tool("python3", ["-c", Self.script] + words, sandbox.directory)
     }
 
     /// Returns the resident memory of the process in KiB.
@@ -62,7 +62,7 @@ extension Program {
     ) async throws -> (proxy: MusterProcess, server: Tool, listen: String) {
       let listen = sandbox.addNode("x").address + ":16443"
       let backend = sandbox.addNode("y").address + ":7001"
-      let provider = sandbox.folder.path + "/provider.yaml"
+      let provider = sandbox.directory.path + "/provider.yaml"
       try ProxyTests.providerYAML(of: [backend]).write(
         toFile: provider, atomically: true, encoding: .utf8)
       let server = try python(sandbox, kind, backend, "0")
@@ -70,7 +70,7 @@ extension Program {
         [
           "apiserver-proxy", "--provider", provider, "--listen", listen, "--check", "none",
           "--max-connections", "20000",
-        ], in: sandbox.folder)
+        ], in: sandbox.directory)
       try await eventually("a client is greeted through the proxy") {
         try await isGreeted(sandbox, listen)
       }
@@ -84,7 +84,7 @@ extension Program {
     /// Starts clients that stay connected until their process ends.
     private func startClients(_ sandbox: Sandbox, _ listen: String, _ count: Int) throws -> Tool {
       try Tool(
-        "python3", ["-c", Self.script, "come", listen, "\(count)"], sandbox.folder,
+        "python3", ["-c", Self.script, "come", listen, "\(count)"], sandbox.directory,
         holdsInput: true)
     }
 

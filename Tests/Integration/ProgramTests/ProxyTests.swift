@@ -65,7 +65,7 @@ extension Program {
       let one: String
       let two: String
       let servers: BackendServers
-      var provider: String { sandbox.folder.path + "/provider.yaml" }
+      var provider: String { sandbox.directory.path + "/provider.yaml" }
 
       init(_ sandbox: Sandbox, listen: String? = nil) throws {
         self.sandbox = sandbox
@@ -114,7 +114,7 @@ extension Program {
       {
         let running = try MusterProcess(
           ["apiserver-proxy", "--provider", provider, "--listen", listen, "--check", "none"] + more,
-          in: sandbox.folder, launcher: shell.map { ["/bin/bash", "-c", $0] } ?? [])
+          in: sandbox.directory, launcher: shell.map { ["/bin/bash", "-c", $0] } ?? [])
         try await eventually("the proxy serves") {
           guard running.process.isRunning else { throw TimeoutError(description: running.err) }
           return answeringServer() != nil
@@ -201,7 +201,7 @@ extension Program {
     func asMicroK8s() async throws {
       try await withProxyFixture { fixture in
         try fixture.write([fixture.one])
-        let config = fixture.sandbox.folder.path + "/traefik.yaml"
+        let config = fixture.sandbox.directory.path + "/traefik.yaml"
         try """
         entryPoints:
           apiserver:
@@ -215,7 +215,7 @@ extension Program {
           [
             "apiserver-proxy", "--traefik-config", config, "--kubeconfig", "/nowhere",
             "--refresh-interval", "30s", "--check", "none",
-          ], in: fixture.sandbox.folder)
+          ], in: fixture.sandbox.directory)
         defer { proxy.end() }
         try await eventually("the proxy serves") { fixture.answeringServer() == "one" }
         kill(proxy.id, SIGTERM)
@@ -231,7 +231,7 @@ extension Program {
         defer { first.end() }
         let arguments = ["apiserver-proxy", "--provider", fixture.provider, "--listen"]
         let second = try await MusterProcess(
-          arguments + [fixture.listen], in: fixture.sandbox.folder
+          arguments + [fixture.listen], in: fixture.sandbox.directory
         )
         .result()
         #expect(second.code == 1)
@@ -240,12 +240,14 @@ extension Program {
             && second.err.contains("process \(first.id) (muster"),
           "\(second)")
         for invalid in ["127.0.0.1", "127.0.0.1:0", "::1:5"] {
-          let outcome = try await MusterProcess(arguments + [invalid], in: fixture.sandbox.folder)
-            .result()
+          let outcome = try await MusterProcess(
+            arguments + [invalid], in: fixture.sandbox.directory
+          )
+          .result()
           #expect(outcome.code == 2 && outcome.err.contains(invalid), "\(outcome)")
         }
         let missing = try await MusterProcess(
-          ["apiserver-proxy", "--provider", "/nowhere/p.yaml"], in: fixture.sandbox.folder
+          ["apiserver-proxy", "--provider", "/nowhere/p.yaml"], in: fixture.sandbox.directory
         ).result()
         #expect(missing.code == 65 && missing.err.contains("/nowhere/p.yaml"), "\(missing)")
       }

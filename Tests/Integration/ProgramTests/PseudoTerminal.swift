@@ -43,7 +43,7 @@ final class PseudoTerminal {
   ) throws -> Program.MusterProcess {
     let streams = redirections.replacingOccurrences(of: "%", with: path)
     return try Program.MusterProcess(
-      arguments + ["--data-dir", node.data], in: node.folder,
+      arguments + ["--data-dir", node.data], in: node.directory,
       environment: environment.merging(["TERM": "xterm"]) { old, _ in old },
       launcher: [
         "/usr/bin/env", "--default-signal=INT", "/bin/sh", "-c", "exec \"$0\" \"$@\" \(streams)",

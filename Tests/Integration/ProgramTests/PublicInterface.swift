@@ -26,7 +26,8 @@ struct PublicInterface {
   init(of nodes: [String: Node], source root: URL, hasDatastore: Bool) async throws {
     let node = try #require(nodes["n1"])
     try add(
-      help: try await Program.MusterProcess(["--experimental-dump-help"], in: node.folder).result()
+      help: try await Program.MusterProcess(["--experimental-dump-help"], in: node.directory)
+        .result()
         .out)
     // The doctor prints a `fix` only with a finding. It warns of an invitation for two days.
     try await node.succeed("add-node", "--token-ttl", "48h")
@@ -48,7 +49,7 @@ struct PublicInterface {
       let answer = try await Tool(
         "curl",
         ["--silent", "--unix-socket", node.data + "/agent.sock", "http://localhost/metrics"],
-        node.folder
+        node.directory
       ).result()
       add(metrics: answer.out)
       guard ["n1", "w1"].contains(name) else { continue }
@@ -161,10 +162,10 @@ struct PublicInterface {
 
   /// Adds routes, environment variables and exit codes from the source below `root`.
   mutating func add(sources root: URL) throws {
-    let folder = root.appending(path: "Sources")
-    for file in FileManager.default.enumerator(atPath: folder.path) ?? .init() {
+    let directory = root.appending(path: "Sources")
+    for file in FileManager.default.enumerator(atPath: directory.path) ?? .init() {
       guard let path = file as? String, path.hasSuffix(".swift") else { continue }
-      let data = try Data(contentsOf: folder.appending(path: path))
+      let data = try Data(contentsOf: directory.appending(path: path))
       let text = String(decoding: data, as: UTF8.self)
       // A regular expression is slow, so it gets only a few files.
       func has(_ word: String) -> Bool { text.withCString { strstr($0, word) != nil } }

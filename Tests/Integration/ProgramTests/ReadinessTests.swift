@@ -42,10 +42,11 @@ extension Program {
 
       init(beside node: Node) throws {
         self.node = node
-        file = node.folder.appendingPathComponent(node.name + ".code")
+        file = node.directory.appendingPathComponent(node.name + ".code")
         try "200".write(to: file, atomically: true, encoding: .utf8)
         tool = try Tool(
-          "python3", ["-c", Self.program, node.address, node.name, node.folder.path], node.folder)
+          "python3", ["-c", Self.program, node.address, node.name, node.directory.path],
+          node.directory)
         node.flags += ["--apiserver-endpoint", endpoint]
       }
 
@@ -59,14 +60,14 @@ extension Program {
       func end() { tool.end() }
     }
 
-    private func createCertificate(_ folder: URL) async throws {
+    private func createCertificate(_ directory: URL) async throws {
       let result = try await Tool(
         "openssl",
         [
           "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days",
-          "2", "-subj", "/CN=kubernetes", "-keyout", folder.path + "/tls.key", "-out",
-          folder.path + "/tls.crt",
-        ], folder
+          "2", "-subj", "/CN=kubernetes", "-keyout", directory.path + "/tls.key", "-out",
+          directory.path + "/tls.crt",
+        ], directory
       ).result()
       try #require(result.code == 0, "\(result)")
     }
@@ -81,7 +82,7 @@ extension Program {
     @Test("the log, the workers' lists and each node's proxy follow their readiness")
     func follows() async throws {
       try await withSandbox { sandbox in
-        try await createCertificate(sandbox.folder)
+        try await createCertificate(sandbox.directory)
         let n1 = sandbox.addNode("n1")
         let n2 = sandbox.addNode("n2")
         let servers = [try APIServerStub(beside: n1), try APIServerStub(beside: n2)]
@@ -123,7 +124,7 @@ extension Program {
         try await eventually("the worker's list omits it") { lists([servers[0]]) }
         // n2's own proxy forwards to the remaining server.
         let proxied = try await Tool(
-          "curl", ["-sk", "-m", "20", "https://\(n2.address):16443/who"], sandbox.folder
+          "curl", ["-sk", "-m", "20", "https://\(n2.address):16443/who"], sandbox.directory
         ).result()
         #expect(proxied.out == "n1", "\(proxied)")
         try servers[1].setStatusCode(200)
@@ -146,7 +147,7 @@ extension Program {
     @Test("a server that fails every other probe causes no events")
     func flaps() async throws {
       try await withSandbox { sandbox in
-        try await createCertificate(sandbox.folder)
+        try await createCertificate(sandbox.directory)
         let n1 = sandbox.addNode("n1")
         let server = try APIServerStub(beside: n1)
         defer { server.end() }
@@ -179,7 +180,7 @@ extension Program {
         func version(_ node: Node, _ host: String) async throws -> CommandResult {
           let words = node.launcher + ["curl", "-sk", "-m", "20", "https://\(host):16443/version"]
           return try await Tool(
-            words[1], Array(words.dropFirst(2)), sandbox.folder
+            words[1], Array(words.dropFirst(2)), sandbox.directory
           ).result()
         }
         try await eventually("it forwards") {

@@ -42,12 +42,13 @@ extension Node {
 }
 
 extension Sandbox {
-  /// Adds a node whose agent has the folder `DATA.disk` mounted in its data directory.
+  /// Adds a node whose agent has the directory `DATA.disk` mounted in its data directory.
   fileprivate func addNode(_ name: String, withDiskAt place: String) throws -> Node {
     let node = addNode(name)
-    for folder in [node.data, node.data + ".disk", "\(node.data)/\(place)"] {
+    for directory in [node.data, node.data + ".disk", "\(node.data)/\(place)"] {
       try FileManager.default.createDirectory(
-        atPath: folder, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+        atPath: directory, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700]
+      )
     }
     let mount = "mount --bind \(node.data).disk \(node.data)/\(place) && exec \"$@\""
     node.launcher = ["/usr/bin/env", "unshare", "--mount", "sh", "-c", mount, "sh"]
@@ -120,8 +121,8 @@ extension ProgramInTrouble {
       .needsUnshare("--mount", "true"))
     func ownDisks() async throws {
       try await withSandbox { sandbox in
-        let nodes = try [("n1", "log"), ("n2", "log/datastore")].map { name, folder in
-          try sandbox.addNode(name, withDiskAt: folder)
+        let nodes = try [("n1", "log"), ("n2", "log/datastore")].map { name, directory in
+          try sandbox.addNode(name, withDiskAt: directory)
         }
         let n1 = nodes[0]
         let n2 = nodes[1]

@@ -17,7 +17,7 @@ extension Program.ReleaseTests {
     try #require(recorded.changes.contains { $0.fields?.isEmpty == false })
     try await withSandbox { sandbox in
       let node = sandbox.addNode("n1")
-      try await Self.unpack(node.name, of: release, into: sandbox.folder)
+      try await Self.unpack(node.name, of: release, into: sandbox.directory)
       try replacePrograms(of: node, by: try sandbox.standIns("1.34.0"))
       let text = try await node.succeed("history", "--namespace", "shop", "--diff", "-o", "json")
       #expect(try RecordedChanges(text) == recorded)

@@ -10,7 +10,7 @@ extension Program.ReleaseTests {
     (ProcessInfo.processInfo.environment["KUBERNETES_BINARIES"]
       ?? root.path + "/.build/lab/kubernetes/bin") + "/kube-apiserver"
   /// Where `tools/record-release` ran the cluster. A volume comes back only at its old path.
-  private static let recordedFolder = URL(filePath: "/tmp/muster-recorded")
+  private static let recordedDirectory = URL(filePath: "/tmp/muster-recorded")
 
   @Test(
     "A release's target restores the cluster's history and objects",
@@ -47,11 +47,12 @@ extension Program.ReleaseTests {
     arguments: releasesWithArchive)
   func volume(release: String) async throws {
     let files = FileManager.default
-    try? files.removeItem(at: Self.recordedFolder)
-    try #require(mkdir(Self.recordedFolder.path, 0o700) == 0, "delete \(Self.recordedFolder.path)")
-    defer { try? files.removeItem(at: Self.recordedFolder) }
+    try? files.removeItem(at: Self.recordedDirectory)
+    try #require(
+      mkdir(Self.recordedDirectory.path, 0o700) == 0, "delete \(Self.recordedDirectory.path)")
+    defer { try? files.removeItem(at: Self.recordedDirectory) }
     try await withSandbox { sandbox in
-      let node = Node("n1", Sandbox.makeAddress(), in: Self.recordedFolder)
+      let node = Node("n1", Sandbox.makeAddress(), in: Self.recordedDirectory)
       defer {
         node.kill()
         node.killComponents()
@@ -66,30 +67,30 @@ extension Program.ReleaseTests {
         !files.fileExists(atPath: node.data + "/restored-volumes")
       }
 
-      try await Self.unpack("volume", of: release, into: sandbox.folder)
-      let names = try files.contentsOfDirectory(atPath: sandbox.folder.path)
+      try await Self.unpack("volume", of: release, into: sandbox.directory)
+      let names = try files.contentsOfDirectory(atPath: sandbox.directory.path)
       let volume = try #require(names.first { $0.hasPrefix("pvc-") })
       let restored = "\(node.data)-volumes/\(volume)"
       try #require(files.fileExists(atPath: restored + "/tables/orders"), "\(node.log)")
-      #expect(try content(of: restored) == content(of: "\(sandbox.folder.path)/\(volume)"))
+      #expect(try content(of: restored) == content(of: "\(sandbox.directory.path)/\(volume)"))
     }
   }
 
-  /// - Parameter programs: A folder of stand-ins. It gets restic, so that muster downloads nothing.
+  /// - Parameter programs: A directory of stand-ins. It gets restic, so that muster downloads nothing.
   private func restoreTarget(of release: String, on node: Node, from programs: String) async throws
   {
     try FileManager.default.createSymbolicLink(
       at: URL(filePath: programs + "/restic"),
       withDestinationURL: URL(filePath: Self.restic).absoluteURL)
-    try await Self.unpack("target", of: release, into: node.folder)
+    try await Self.unpack("target", of: release, into: node.directory)
     let key = try ReleaseRecording(Self.fixtures.appending(path: release)).text("backup.key")
     try await node.succeed(
-      "restore", node.folder.path + "/target", "--from", programs, "--key-file", "-",
+      "restore", node.directory.path + "/target", "--from", programs, "--key-file", "-",
       "--name", node.name, "--address", node.address, input: key)
   }
 
   private func standInsWithRealAPIServer(in sandbox: Sandbox) async throws -> String {
-    let said = try await Tool(Self.apiServer, ["--version"], sandbox.folder).result()
+    let said = try await Tool(Self.apiServer, ["--version"], sandbox.directory).result()
     let version = try #require(said.out.firstMatch(of: /v(\S+)/), "\(said)")
     let programs = try sandbox.standIns(String(version.1))
     let link = URL(filePath: programs + "/kube-apiserver")
@@ -99,11 +100,12 @@ extension Program.ReleaseTests {
     return programs
   }
 
-  /// Returns the type and mode of each path below a folder, with its bytes or its link's target.
-  private func content(of folder: String) throws -> [String: String] {
+  /// Returns the type and mode of each path below a directory, with its bytes or its link's target.
+  private func content(of directory: String) throws -> [String: String] {
     let files = FileManager.default
-    return try (files.subpathsOfDirectory(atPath: folder) + ["."]).reduce(into: [:]) { all, name in
-      let path = "\(folder)/\(name)"
+    return try (files.subpathsOfDirectory(atPath: directory) + ["."]).reduce(into: [:]) {
+      all, name in
+      let path = "\(directory)/\(name)"
       var status = stat()
       try #require(lstat(path, &status) == 0)
       let link = try? files.destinationOfSymbolicLink(atPath: path)

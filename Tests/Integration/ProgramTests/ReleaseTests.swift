@@ -34,9 +34,9 @@ extension Program {
       arguments: releases)
     func recordedCluster(release: String) async throws {
       try await withSandbox { sandbox in
-        let folder = Self.fixtures.appending(path: release)
+        let directory = Self.fixtures.appending(path: release)
         for (name, address) in Self.addresses.sorted(by: { $0.key < $1.key }) {
-          try await Self.unpack(name, of: release, into: sandbox.folder)
+          try await Self.unpack(name, of: release, into: sandbox.directory)
           try sandbox.addNode(name, (address, [])).launch()
         }
         let nodes = Dictionary(uniqueKeysWithValues: sandbox.nodes.map { ($0.name, $0) })
@@ -53,7 +53,7 @@ extension Program {
         try await checkInterface(release, sandbox, nodes)
         guard Self.releasesWithDatastore.contains(release) else { return }
         try await checkArbiter(nodes)
-        let recording = try ReleaseRecording(folder)
+        let recording = try ReleaseRecording(directory)
         try await checkDatastore(recording, nodes)
         guard Self.releasesWithSettings.contains(release) else { return }
         for name in ["n1", "n2"] {
@@ -112,9 +112,9 @@ extension Program {
     }
 
     /// Unpacks the file NAME.tar.gz of a release.
-    static func unpack(_ name: String, of release: String, into folder: URL) async throws {
+    static func unpack(_ name: String, of release: String, into directory: URL) async throws {
       let archive = fixtures.appending(path: "\(release)/\(name).tar.gz").path
-      let tar = try await Tool("tar", ["-xzpf", archive, "-C", folder.path], folder).result()
+      let tar = try await Tool("tar", ["-xzpf", archive, "-C", directory.path], directory).result()
       try #require(tar.code == 0, "\(tar)")
     }
 
@@ -214,25 +214,25 @@ struct ReleaseRecording {
     var kvs: [StoredObject]
   }
 
-  private let folder: URL
+  private let directory: URL
   let objects: [StoredObject]
   let revision: UInt64
   /// The events of the exported history.
   let events: [EventAnswer]
 
-  init(_ folder: URL) throws {
-    self.folder = folder
+  init(_ directory: URL) throws {
+    self.directory = directory
     let decoder = JSONDecoder()
     decoder.keyDecodingStrategy = .convertFromSnakeCase
     let answer = try decoder.decode(
-      RangeAnswer.self, from: Data(contentsOf: folder.appending(path: "objects.json")))
+      RangeAnswer.self, from: Data(contentsOf: directory.appending(path: "objects.json")))
     objects = answer.kvs
     revision = answer.header.revision
     events = try Self.events(
-      in: String(contentsOf: folder.appending(path: "history.jsonl"), encoding: .utf8))
+      in: String(contentsOf: directory.appending(path: "history.jsonl"), encoding: .utf8))
   }
 
-  func path(_ file: String) -> String { folder.appending(path: file).path }
+  func path(_ file: String) -> String { directory.appending(path: file).path }
 
   func text(_ file: String) throws -> String {
     try String(contentsOfFile: path(file), encoding: .utf8)

@@ -8,7 +8,7 @@ extension ProgramInTrouble {
   struct RestoredTests {
     /// Copies a node's data directory while its agent is paused.
     private func snapshot(_ node: Node) throws -> URL {
-      let copy = node.folder.appendingPathComponent("\(node.name).snapshot")
+      let copy = node.directory.appendingPathComponent("\(node.name).snapshot")
       let agent = try #require(node.agent)
       _ = Foundation.kill(agent.id, SIGSTOP)
       defer { _ = Foundation.kill(agent.id, SIGCONT) }

@@ -6,7 +6,7 @@ import Testing
 extension Program {
   @Suite("The rotation of the Kubernetes CA")
   struct RotateCATests {
-    private func authority(_ node: Node, _ name: String = "ca.crt") throws -> String {
+    private func caFile(_ node: Node, _ name: String = "ca.crt") throws -> String {
       try String(contentsOfFile: "\(node.data)/kubernetes/\(name)", encoding: .utf8)
     }
 
@@ -26,7 +26,7 @@ extension Program {
         let worker = try await sandbox.startNode("w1")
         try await nodes[0].admit(worker, worker: true)
         let old = try KubernetesClient(nodes[0]).credentials
-        let first = try ["ca.crt", "ca.key"].map { try authority(nodes[2], $0) }
+        let first = try ["ca.crt", "ca.key"].map { try caFile(nodes[2], $0) }
         #expect(try await nodes[0].run("kubernetes", "rotate-ca", "--finish").code == 3)
         #expect(try await nodes[2].stop() == 0)
         let refused = try await nodes[0].run("kubernetes", "rotate-ca")
@@ -38,7 +38,7 @@ extension Program {
         #expect(try await codes(old, on: nodes) == [200, 200, 200])
         #expect(try await codes(new, on: nodes) == [200, 200, 200])
         try await eventually("the worker trusts both") {
-          try authority(worker) == authority(nodes[0])
+          try caFile(worker) == caFile(nodes[0])
         }
         let doctor = try await nodes[0].run("doctor", "--check", "K8S-01")
         #expect(doctor.out.contains("rotate-ca --finish"), "\(doctor)")
@@ -67,10 +67,10 @@ extension Program {
         for node in [nodes[2], worker] {
           try await node.start()
           try await eventually("\(node.name) trusts only the new CA") {
-            try authority(node) == authority(nodes[0])
+            try caFile(node) == caFile(nodes[0])
           }
         }
-        #expect(try authority(nodes[2], "ca.key") == authority(nodes[0], "ca.key"))
+        #expect(try caFile(nodes[2], "ca.key") == caFile(nodes[0], "ca.key"))
         #expect(!FileManager.default.fileExists(atPath: worker.data + "/kubernetes/ca.key"))
       }
     }

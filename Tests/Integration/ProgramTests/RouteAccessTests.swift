@@ -14,12 +14,12 @@ extension Program {
     ]
     /// Their handlers look at whose key it is.
     private static let ofAnyKey = ofAnyone.union([
-      "standing", "membership", "succession", "holdings", "inviteLostNode", "program",
+      "membershipState", "membership", "succession", "holdings", "inviteLostNode", "program",
       "volumeContent", "volumeDigest", "volumeChanges", "serverNotice",
     ])
     private static let ofWorker = ofAnyKey.union([
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
-      "certificate", "skew", "alerts", "authority",
+      "certificate", "skew", "alerts", "ca",
       "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
       "tool", "comeback", "grants",
     ])
@@ -58,7 +58,7 @@ extension Program {
         func expectOnly(_ allowed: Set<String>, with identity: String, at server: Node) async throws
         {
           let words = ["-c", Self.client, source, server.address, identity] + allowed
-          let outcome = try await Tool("python3", words, sandbox.folder).result()
+          let outcome = try await Tool("python3", words, sandbox.directory).result()
           #expect(
             outcome.code == 0 && outcome.out.isEmpty,
             "\(identity) at \(server.address): \(outcome.out) \(outcome.err)")

@@ -1,19 +1,19 @@
 // The nodes of one test. Each has its own address under 127.0.0.0/8, apart from other tests and
-// programs, and its data directory in the sandbox's folder.
+// programs, and its data directory in the sandbox's directory.
 
 import Foundation
 import Synchronization
 import Testing
 
 final class Sandbox {
-  let folder: URL
+  let directory: URL
   private(set) var nodes: [Node] = []
   private static let lastNumber = Mutex(0)
 
   init() throws {
     // A short path, since a socket's path is limited to 107 bytes.
-    folder = URL(fileURLWithPath: "/tmp/muster-\(getpid())-\(Self.nextNumber())")
-    try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+    directory = URL(fileURLWithPath: "/tmp/muster-\(getpid())-\(Self.nextNumber())")
+    try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
   }
 
   private static func nextNumber() -> Int {
@@ -34,7 +34,7 @@ final class Sandbox {
 
   /// Adds a node without starting its agent.
   func addNode(_ name: String) -> Node {
-    let node = Node(name, Self.makeAddress(), in: folder)
+    let node = Node(name, Self.makeAddress(), in: directory)
     nodes.append(node)
     return node
   }
@@ -42,7 +42,7 @@ final class Sandbox {
   /// Adds a node in a network namespace, or an ordinary node if `namespace` is nil.
   func addNode(_ name: String, _ namespace: (address: String, launcher: [String])?) -> Node {
     guard let namespace else { return addNode(name) }
-    let node = Node(name, namespace.address, in: folder)
+    let node = Node(name, namespace.address, in: directory)
     node.launcher = namespace.launcher
     nodes.append(node)
     return node
@@ -73,13 +73,13 @@ final class Sandbox {
     return nodes
   }
 
-  /// Kills the agents that still run, and removes the folder.
+  /// Kills the agents that still run, and removes the directory.
   func end() {
     for node in nodes {
       node.kill()
       node.killComponents()
     }
-    try? FileManager.default.removeItem(at: folder)
+    try? FileManager.default.removeItem(at: directory)
   }
 }
 

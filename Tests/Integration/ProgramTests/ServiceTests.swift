@@ -15,7 +15,7 @@ extension Program {
     @Test("systemd is told what the agent does, and the journal gets priorities instead of times")
     func service() async throws {
       try await withSandbox { sandbox in
-        let manager = try NotificationSocket(sandbox.folder.path + "/notify")
+        let manager = try NotificationSocket(sandbox.directory.path + "/notify")
         let node = sandbox.addNode("n1")
         node.environment["NOTIFY_SOCKET"] = manager.path
         node.launcher = Self.journal
@@ -26,7 +26,7 @@ extension Program {
         #expect(manager.messages.first == "READY=1\nSTATUS=n1 serves")
 
         let second = try await MusterProcess(
-          node.arguments, in: sandbox.folder, launcher: Self.journal
+          node.arguments, in: sandbox.directory, launcher: Self.journal
         ).result()
         #expect(second.code != 0 && second.err.hasPrefix("<3>error: "), "\(second)")
 

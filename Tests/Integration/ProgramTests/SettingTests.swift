@@ -26,7 +26,7 @@ extension Program {
         let keys = try await node.file("encryption-provider-config", of: "kube-apiserver")
         try #require(keys.contains("secretbox"))
         let old = node.data + ".old"
-        let history = sandbox.folder.path + "/history"
+        let history = sandbox.directory.path + "/history"
         try await node.succeed("export", history)
         try await node.succeed("stop")
         node.kill()
@@ -57,8 +57,8 @@ extension Program {
         try await n1.admit(w1, worker: true)
         try await w1.readyComponents()
 
-        let policy = sandbox.folder.path + "/policy"
-        let list = sandbox.folder.path + "/list"
+        let policy = sandbox.directory.path + "/policy"
+        let list = sandbox.directory.path + "/list"
         try "rules".write(toFile: policy, atomically: true, encoding: .utf8)
         try "\u{feff}# all\r\nkubelet.node-labels = a=$(b); c\r\n".write(
           toFile: list, atomically: true, encoding: .utf8)
@@ -103,7 +103,7 @@ extension Program {
             "-sk", "--cert", w1.data + "/identity/node.crt", "--key",
             w1.data + "/identity/node.key",
             "https://\(n1.address):25000/v1/settings/files/\(digest)",
-          ], sandbox.folder
+          ], sandbox.directory
         ).result()
         #expect(stolen.out.contains("not allowed"), "a worker gets no key: \(stolen)")
       }
@@ -123,7 +123,7 @@ extension Program {
         let next = try sandbox.standIns("1.34.0")
         try "broken".write(
           toFile: next + "/kube-scheduler.fails", atomically: true, encoding: .utf8)
-        let key = sandbox.folder.path + "/key"
+        let key = sandbox.directory.path + "/key"
         try "a long enough passphrase".write(toFile: key, atomically: true, encoding: .utf8)
         let paused = try await n2.run("upgrade", "v1.34.0", "--key-file", key)
         #expect(paused.code == 1 && paused.err.contains("is paused (step 5 of 10"), "\(paused)")
@@ -140,7 +140,7 @@ extension Program {
 
         try FileManager.default.removeItem(atPath: next + "/kube-scheduler.fails")
         let resumed = try MusterProcess(
-          ["rollout", "resume", "--data-dir", n1.data], in: sandbox.folder)
+          ["rollout", "resume", "--data-dir", n1.data], in: sandbox.directory)
         try await n2.waitUntil("rollout", says: "under way")
         n1.kill()
         #expect(try await resumed.result().code == 7)
@@ -175,8 +175,8 @@ extension Program {
         }
         #expect(kept == [], "a node that has left keeps no key")
 
-        let backup = sandbox.folder.path + "/backup"
-        let key = sandbox.folder.path + "/key"
+        let backup = sandbox.directory.path + "/backup"
+        let key = sandbox.directory.path + "/key"
         try "a long enough passphrase".write(toFile: key, atomically: true, encoding: .utf8)
         try await node.succeed("backup", backup, "--key-file", key)
         try await node.succeed("kubernetes", "stop")

@@ -71,7 +71,7 @@ extension Program {
     func secondAgent() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let second = try await MusterProcess(node.arguments, in: sandbox.folder).result()
+        let second = try await MusterProcess(node.arguments, in: sandbox.directory).result()
         #expect(second.code == 1)
         #expect(second.err.contains("pid \(try #require(node.agent).id)"), "\(second)")
         #expect(try await node.run("status").code == 0)
@@ -84,7 +84,7 @@ extension Program {
         let first = try await sandbox.startNode("n1")
         let second = try await MusterProcess(
           ["agent", "--name", "n2", "--address", first.address, "--data-dir", first.data + "-2"],
-          in: sandbox.folder
+          in: sandbox.directory
         ).result()
         #expect(second.code == 1)
         #expect(second.err.contains(first.address), "\(second)")
@@ -99,9 +99,9 @@ extension Program {
           ["--cluster-port", "70000"], ["--log-level", "loud"], ["--log-format", "xml"],
           ["--apiserver-endpoint", "nowhere"], ["--config", "/nonexistent.yaml"],
         ].enumerated() {
-          let data = sandbox.folder.appendingPathComponent("d\(number)").path
+          let data = sandbox.directory.appendingPathComponent("d\(number)").path
           let outcome = try await MusterProcess(
-            ["agent", "--data-dir", data] + flags, in: sandbox.folder
+            ["agent", "--data-dir", data] + flags, in: sandbox.directory
           ).result()
           #expect(outcome.code == 2, "\(flags): \(outcome)")
           #expect(!FileManager.default.fileExists(atPath: data + "/identity/node.json"))
@@ -119,7 +119,7 @@ extension Program {
         try Data("cluster-port: 25111\ndatastore-port: 19111\napiserver-port: 16111\n".utf8)
           .write(to: URL(fileURLWithPath: node.data + "/agent.yaml"))
         let agent = try MusterProcess(
-          node.arguments + ["--apiserver-port", "16333"], in: sandbox.folder,
+          node.arguments + ["--apiserver-port", "16333"], in: sandbox.directory,
           environment: ["MUSTER_DATASTORE_PORT": "19222", "MUSTER_APISERVER_PORT": "16222"])
         defer { kill(agent.id, SIGKILL) }
         try await eventually("the agent answers") {

@@ -123,7 +123,7 @@ extension Program {
         #expect(why.hasPrefix("high-availability now: no, as n1 sees it; no quorum"), "\(why)")
         #expect(why.contains(recorded))
         for option in [[], ["--redact"]] {
-          let path = sandbox.folder.appendingPathComponent("b\(option.count).tar")
+          let path = sandbox.directory.appendingPathComponent("b\(option.count).tar")
           let bundle = try await nodes[0].run(["bundle", path.path] + option)
           let text = String(decoding: try Data(contentsOf: path), as: UTF8.self)
           #expect(bundle.code == 0 && bundle.err.contains("live-status.txt"), "\(bundle)")

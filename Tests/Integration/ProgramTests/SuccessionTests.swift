@@ -15,7 +15,7 @@ extension ProgramInTrouble {
         try await old[0].admit(worker, worker: true)
         let before = try await old[0].status().cluster
         for node in old { node.kill() }
-        let authority = try Data(
+        let ca = try Data(
           contentsOf: URL(fileURLWithPath: old[2].data + "/kubernetes/ca.crt"))
 
         let new = sandbox.addNode("n3", (old[2].address, []))
@@ -30,7 +30,7 @@ extension ProgramInTrouble {
         #expect(imported.err.contains("agent.yaml of n3 is not taken over"), "\(imported)")
         try await new.start()
         #expect(
-          try Data(contentsOf: URL(fileURLWithPath: new.data + "/kubernetes/ca.crt")) == authority)
+          try Data(contentsOf: URL(fileURLWithPath: new.data + "/kubernetes/ca.crt")) == ca)
         let after = try await new.status().cluster
 
         try await eventually("the worker is a member of the new cluster, and ready") {
@@ -77,14 +77,14 @@ extension ProgramInTrouble {
 
         try Data("{".utf8).write(to: URL(fileURLWithPath: old.data + "/identity/node.json"))
         let new = sandbox.addNode("m2")
-        let folder = new.data + "/kubernetes"
-        for path in [new.data, folder] {
+        let directory = new.data + "/kubernetes"
+        for path in [new.data, directory] {
           try FileManager.default.createDirectory(
             atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
         }
         for file in ["ca.crt", "ca.key"] {
           try FileManager.default.copyItem(
-            atPath: early.data + "/kubernetes/" + file, toPath: folder + "/" + file)
+            atPath: early.data + "/kubernetes/" + file, toPath: directory + "/" + file)
         }
         let second = try await new.run(
           "import", old.data, "--seed", "--name", "m2", "--address", new.address)

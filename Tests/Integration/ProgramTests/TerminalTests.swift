@@ -37,8 +37,8 @@ extension Program {
     func completion() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let script = sandbox.folder.path + "/completion.bash"
-        try await MusterProcess(["--generate-completion-script", "bash"], in: sandbox.folder)
+        let script = sandbox.directory.path + "/completion.bash"
+        try await MusterProcess(["--generate-completion-script", "bash"], in: sandbox.directory)
           .result().out.write(toFile: script, atomically: true, encoding: .utf8)
         func completed(_ command: String, _ start: String = "") async throws -> String {
           let tab = """
@@ -47,7 +47,7 @@ extension Program {
             _muster muster "$1" "${COMP_WORDS[-2]}"; echo -n "${COMPREPLY[*]}"
             """
           let result = try await MusterProcess(
-            [start], in: sandbox.folder, launcher: ["/bin/bash", "-c", tab]
+            [start], in: sandbox.directory, launcher: ["/bin/bash", "-c", tab]
           ).result()
           return result.out + result.err
         }

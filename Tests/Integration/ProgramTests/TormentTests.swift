@@ -371,9 +371,9 @@ private final class ChaosCluster {
 
   private func sha256(_ text: String) async throws -> String {
     if let known = digests[text] { return known }
-    let file = sandbox.folder.appendingPathComponent("token")
+    let file = sandbox.directory.appendingPathComponent("token")
     try Data(text.utf8).write(to: file)
-    let out = try await Tool("sha256sum", [file.path], sandbox.folder).result().out
+    let out = try await Tool("sha256sum", [file.path], sandbox.directory).result().out
     let digest = String(out.prefix(64))
     digests[text] = digest
     return digest

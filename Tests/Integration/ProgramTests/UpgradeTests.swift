@@ -64,7 +64,7 @@ extension ProgramInTrouble {
         #expect(refused.code == 6 && refused.err.contains("w1: it runs muster 0.2.0"), "\(refused)")
         try await n1.succeed("set", "hardening=on", "--dry-run", "--force")
         let command = ["set", "hardening=on", "--force", "--data-dir", n1.data]
-        let hardened = try await Program.MusterProcess(command, in: sandbox.folder)
+        let hardened = try await Program.MusterProcess(command, in: sandbox.directory)
           .result(within: .seconds(300))
         #expect(hardened.code == 0, "\(hardened)")
         let keys = try await n2.file("encryption-provider-config", of: "kube-apiserver")
@@ -182,7 +182,7 @@ extension ProgramInTrouble {
     /// Takes a backup, and returns what the command printed, as one line.
     @discardableResult
     func backUp(_ node: Node) async throws -> String {
-      let file = node.folder.appending(path: UUID().uuidString).path
+      let file = node.directory.appending(path: UUID().uuidString).path
       let key = String(repeating: "5a", count: 32)
       let result = try await node.run("backup", file, "--key-file", "-", input: key)
       #expect(result.code == 0, "\(result)")

@@ -64,7 +64,7 @@ enum Architecture {
         advice: "the agent runs programs through LocalMachine"),
       Confinement(
         words: [
-          "FileSystem.names", "FileSystem.text", "try? PathReading.names",
+          "FileSystem.names", "FileSystem.text", "try? PathReader.names",
           "try? FileManager.default.contentsOfDirectory",
         ], within: "Sources/",
         except: [
@@ -72,7 +72,7 @@ enum Architecture {
           "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DataDirectory+Disks.swift",
           "/DatastoreMember+Damage.swift",
         ],
-        advice: "what cannot be read is not empty: use PathReading, and handle its error"),
+        advice: "what cannot be read is not empty: use PathReader, and handle its error"),
       Confinement(
         words: ["ProcFiles.text"], within: "Sources/",
         except: [
@@ -80,7 +80,8 @@ enum Architecture {
           "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DoctorFactCollector.swift",
           "/FirewallFacts+Machine.swift", "/MemoryCgroup.swift", "/PodStarter.swift",
           // These have a default that loses no data.
-          "/BulkWork.swift", "/ContainerRuntime.swift", "/PastServer.swift", "/PendingIntent.swift",
+          "/LowPriorityCommand.swift", "/ContainerRuntime.swift", "/PastServer.swift",
+          "/PendingIntent.swift",
         ],
         advice: "what cannot be read is not missing: use ProcFiles.read, and handle its error"),
     ]
@@ -116,26 +117,26 @@ enum Architecture {
     "Sources/Storage/EventLog/LogWriter.swift": "starts a thread: pthread_create takes a pointer",
     "Sources/Core/Datastore/Bytes.swift": "compares and copies keys and values in one piece",
     "Sources/Storage/DatastoreStorage/Checksum.swift": "checks megabytes, eight bytes at a time",
-    "Sources/Storage/DatastoreStorage/RecordFolders.swift":
+    "Sources/Storage/DatastoreStorage/RecordDirectories.swift":
       "files need system calls, which take pointers",
     "Sources/Storage/DatastoreStorage/RequestLog+Restore.swift":
       "files need system calls, which take pointers",
     "Sources/Network/Transport/Links/SideConnection.swift": "asks NIO for a channel's socket",
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
-    "Sources/Network/Certificates/KubernetesAuthority+Derived.swift":
+    "Sources/Network/Certificates/KubernetesCA+Derived.swift":
       "a key's bytes are only lent through a pointer",
-    "Sources/Kubernetes/Volumes/Copying/FolderReader.swift": "reads gigabytes into one block",
-    "Sources/Kubernetes/Volumes/Copying/FolderChange.swift": "lends that block",
-    "Sources/Kubernetes/Volumes/Copying/FolderWriter.swift": "compares it page by page",
+    "Sources/Kubernetes/Volumes/Copying/DirectoryReader.swift": "reads gigabytes into one block",
+    "Sources/Kubernetes/Volumes/Copying/DirectoryChange.swift": "lends that block",
+    "Sources/Kubernetes/Volumes/Copying/DirectoryWriter.swift": "compares it page by page",
     "Sources/Kubernetes/Volumes/Copying/ChangeStream.swift": "passes it through stdio",
-    "Sources/Kubernetes/Volumes/Copying/OpenFolder.swift": "readdir(3) gives pointers",
-    "Sources/Kubernetes/Volumes/Copying/CopyMemory.swift": "loads millions of numbers in a pause",
+    "Sources/Kubernetes/Volumes/Copying/OpenDirectory.swift": "readdir(3) gives pointers",
+    "Sources/Kubernetes/Volumes/Copying/CopyManifest.swift": "loads millions of numbers in a pause",
     "Sources/Node/ObjectArchive/AuditTrail.swift": "searches megabytes with memchr(3)",
     "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
     "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
     "Sources/Kubernetes/PodNetwork/FloatingAddress.swift": "passes structures to the kernel",
     "Sources/Platform/Platform/Machine/OwnThread.swift": "pthread_create takes a pointer",
-    "Sources/Platform/Platform/Machine/PathReading.swift": "readdir(3) returns a pointer",
+    "Sources/Platform/Platform/Machine/PathReader.swift": "readdir(3) returns a pointer",
     "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
     "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
     "Sources/Network/Proxy/ProxyReactor+Bytes.swift":

@@ -100,12 +100,12 @@ enum PackageFiles {
     return SourceFile(path: path, text: text)
   }
 
-  private static func files(below folders: [String]) -> [SourceFile] {
-    folders.flatMap { folder in
-      let base = root.appending(path: folder).resolvingSymlinksInPath()
+  private static func files(below directories: [String]) -> [SourceFile] {
+    directories.flatMap { directory in
+      let base = root.appending(path: directory).resolvingSymlinksInPath()
       let paths = (try? FileManager.default.subpathsOfDirectory(atPath: base.path)) ?? []
       return paths.sorted().filter { !$0.contains(".build/") }.compactMap { path in
-        file("\(folder)/\(path)")
+        file("\(directory)/\(path)")
       }
     }
   }

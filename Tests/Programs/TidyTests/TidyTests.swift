@@ -191,11 +191,12 @@ import Testing
 
   @Test("Generated code is in one folder and marked as generated")
   func generatedCodeIsMarked() throws {
-    let folder = "Sources/Core/Schema/Generated/"
+    let directory = "Sources/Core/Schema/Generated/"
     let generated = PackageFiles.textFiles.filter(\.isGenerated)
     #expect(!generated.isEmpty)
     for file in generated {
-      #expect(file.path.hasPrefix(folder), "\(file.path):1: generated code belongs in \(folder)")
+      #expect(
+        file.path.hasPrefix(directory), "\(file.path):1: generated code belongs in \(directory)")
       #expect(file.lines.prefix(2).map(\.text).contains("// swift-format-ignore-file"))
     }
   }
