@@ -1,4 +1,4 @@
-# For a version's tag: builds the packages, tries them, and attaches them to the release.
+# For a version's tag: builds the packages, tries them, attaches them to the release, and publishes the manual's site.
 # Started by hand, it publishes only on request. See Sources/Development/Packaging.md.
 name: Release
 
@@ -38,3 +38,23 @@ jobs:
       - run: tools/release-steps/publish "$GITHUB_REF_NAME" packages
         env:
           GH_TOKEN: ${{ github.token }}
+
+  site:
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - uses: actions/checkout@v5
+      - run: tools/site
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: .build/site
+      - id: deploy
+        uses: actions/deploy-pages@v4
