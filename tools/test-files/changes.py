@@ -13,7 +13,8 @@ PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
 ALL_SCENES = f"{SCENES}.*"
 NO_SCENE = f"(?!{SCENES}).*"
 PLAYED_PAGES = (
-    r".*::test_(first_application|total_loss|board_nfs|certificates|routine_tasks|ingress_providers|unattended)"
+    r".*::test_(first_application|one_machine|total_loss|board_nfs|certificates|routine_tasks|ingress_providers"
+    r"|unattended)"
 )
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
@@ -21,7 +22,7 @@ PLAYED_PAGES = (
 RULES = [
     (r"(?!Fixtures/).*\.md$", f"Program/ManualTests|unit|package|{PLAYED_PAGES}"),
     (r"\.ci/|\.github/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
-    (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|record-release|test$|test-lanes)", NO_PART),
+    (r"tools/(bench|endurance|fuzz|lint|check-links|ruff|site|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
     (r"tools/check-pins", r".*::test_pins"),
     (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
