@@ -31,7 +31,9 @@ struct TraefikReader {
         let answer = try await agent.kubernetes.read(
           "proxy" + path, ofPod: "\(pod):\(TraefikAPI.port)", in: Self.namespace,
           parameters: ["per_page": "1000000"])
-        return .routes(try JSON.decode([JSONValue].self, answer).map(TraefikRoute.init), pod: pod)
+        // The controller reports an answer without routes as one in an unknown form.
+        let list = (try? JSON.decode([JSONValue].self, answer)) ?? []
+        return .routes(list.map(TraefikRoute.init), pod: pod)
       } catch {
         reason = "\(pod): \(error)".replacing(path, with: "/...")
       }

@@ -6,7 +6,12 @@ package struct TraefikRoute: Equatable, Sendable {
   package struct Condition: Equatable, Sendable {
     package let name: String
     package let argument: String
+    /// Whether the rule excludes the requests that match it, as with `!Host("a.example")`.
+    package let isNegated: Bool
   }
+
+  /// The newest version of Traefik whose recorded answers the tests read.
+  package static let newestTestedVersion: String = "3.7.15"
 
   /// Ends with its provider, like `shop-web@kubernetes`.
   package let name: String
@@ -27,9 +32,8 @@ package struct TraefikRoute: Equatable, Sendable {
 
   /// Reads an element of `/api/http/routers`.
   package init(_ router: JSONValue) {
-    let origin = router["observability"]["metadata"]["ingress"]
     name = router["name"].text
-    ingress = origin == .null ? nil : "\(origin["namespace"].text)/\(origin["ingressName"].text)"
+    ingress = Self.ingress(in: router["observability"]["metadata"]["ingress"])
     entryPoints = router["entryPoints"].elements.map(\.text)
     rule = router["rule"].text
     conditions = Self.conditions(in: rule)
@@ -41,19 +45,45 @@ package struct TraefikRoute: Equatable, Sendable {
     errors = router["error"].elements.map { withoutPasswords($0.text) }
   }
 
-  /// Returns the arguments of the conditions that have one of some names.
+  /// The hosts whose requests it leaves to other routes.
+  package var excludedHosts: Set<String> {
+    Set(conditions.filter { $0.isNegated && $0.name == "Host" }.map(\.argument))
+  }
+
+  /// Returns the arguments of the conditions that have one of some names, and are not negated.
   package func arguments(of names: String...) -> [String] {
-    conditions.filter { names.contains($0.name) }.map(\.argument)
+    conditions.filter { !$0.isNegated && names.contains($0.name) }.map(\.argument)
+  }
+
+  /// Before version 3.7.14, Traefik writes `ingressName`. Later versions write `name` and `kind`,
+  /// and do so for IngressRoutes, too.
+  private static func ingress(in origin: JSONValue) -> String? {
+    let name = origin["kind"] == "Ingress" ? origin["name"] : origin["ingressName"]
+    return name == .null ? nil : "\(origin["namespace"].text)/\(name.text)"
   }
 
   private static func conditions(in rule: String) -> [Condition] {
     var found: [Condition] = []
+    // For each open parenthesis, whether its content is negated.
+    var groups: [Bool] = []
+    var negatesNext = false
     var rest = rule.unicodeScalars[...]
     while !rest.isEmpty {
+      // A further argument may contain operators.
+      if takeQuoted(from: &rest) != nil { continue }
       let name = rest.prefix { $0.properties.isAlphabetic }
-      rest = rest[name.endIndex...].dropFirst()
-      if !name.isEmpty, let argument = takeQuoted(from: &rest) {
-        found.append(Condition(name: String(name), argument: argument))
+      rest = rest[name.endIndex...]
+      switch rest.popFirst() {
+      case "!": negatesNext.toggle()
+      case ")": _ = groups.popLast()
+      case "(":
+        let isNegated = (groups.last ?? false) != negatesNext
+        groups.append(isNegated)
+        negatesNext = false
+        if !name.isEmpty, let argument = takeQuoted(from: &rest) {
+          found.append(Condition(name: String(name), argument: argument, isNegated: isNegated))
+        }
+      default: break
       }
     }
     return found

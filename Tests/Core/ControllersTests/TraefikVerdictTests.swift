@@ -12,17 +12,22 @@ import TraefikReports
 @testable import IngressRules
 
 /// What a real Traefik has said about the Ingresses of these tests.
-private enum Recording {
-  private static func read(_ name: String) throws -> [UInt8] {
+private struct Recording {
+  static let versions = ["3.7.1", TraefikRoute.newestTestedVersion]
+
+  var version = TraefikRoute.newestTestedVersion
+
+  private func read(_ name: String) throws -> [UInt8] {
     let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-    return Array(try Data(contentsOf: URL(filePath: "/\(root)/Fixtures/traefik/\(name)")))
+    let path = "/\(root)/Fixtures/traefik/\(version)/\(name)"
+    return Array(try Data(contentsOf: URL(filePath: path)))
   }
 
-  static func routers() throws -> [JSONValue] {
+  func routers() throws -> [JSONValue] {
     try JSON.decode([JSONValue].self, read("routers.json"))
   }
 
-  static func log() throws -> TraefikLog {
+  func log() throws -> TraefikLog {
     var log = TraefikLog()
     for line in String(decoding: try read("errors.txt"), as: UTF8.self).split(separator: "\n") {
       log.add(line: line)
@@ -44,14 +49,16 @@ private enum Recording {
 
 extension ControllerBench {
   /// Gives the ingress an address and a ready pod, whose Traefik answers as in the recording.
-  fileprivate static func withTraefik(_ ingresses: Ingress...) throws -> ControllerBench {
+  fileprivate static func withTraefik(
+    _ ingresses: Ingress..., version: String = TraefikRoute.newestTestedVersion
+  ) throws -> ControllerBench {
     let example = ControllerCase(
       controller: IngressRouteController(), request: "", prepare: { try $0.enableIngress() },
       isDone: { _ in true })
     let bench = try ControllerBench(example)
     bench.host.state.settings["ingress.guard"] = "on"
-    bench.host.state.routes = try Recording.routers().map(TraefikRoute.init)
-    bench.host.state.traefikLog = try Recording.log()
+    bench.host.state.routes = try Recording(version: version).routers().map(TraefikRoute.init)
+    bench.host.state.traefikLog = try Recording(version: version).log()
     let name = IngressController.objectName
     try bench.api.put(Manifest<Kinds.ServiceAccount>(named: name, in: "kube-system"))
     try bench.api.put(Manifest<Kinds.DaemonSet>(named: name, in: "kube-system"))
@@ -60,7 +67,10 @@ extension ControllerBench {
     try bench.api.put(service)
     var pod = Manifest<Kinds.Pod>(named: "traefik", in: "kube-system")
     pod.metadata.labels["app.kubernetes.io/name"] = name
-    pod.body = ["spec": ["nodeName": "n1"], "status": ["containerStatuses": [["ready": true]]]]
+    pod.body = [
+      "spec": ["nodeName": "n1", "containers": [["image": .string("traefik:v\(version)")]]],
+      "status": ["containerStatuses": [["ready": true]]],
+    ]
     try bench.api.put(pod)
     try bench.api.put(
       Service(named: "web", in: "default"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
@@ -86,9 +96,10 @@ extension ControllerBench {
       (Recording.site("snippet").forNginx(), "snippet annotations are not allowed"),
       (Recording.site("headers").forNginx(), "Cannot resolve custom-headers ConfigMap"),
       (Recording.site("office").forNginx(), "invalid CIDR address"),
-    ])
-  func words(ingress: Ingress, words: String) async throws {
-    let bench = try ControllerBench.withTraefik(ingress, Recording.site("shop"))
+    ], Recording.versions)
+  func words(example: (Ingress, String), version: String) async throws {
+    let (ingress, words) = example
+    let bench = try ControllerBench.withTraefik(ingress, Recording.site("shop"), version: version)
     try await bench.waitForAlert(with: "\(ingress.fullName) is not served. Traefik says: ", words)
     #expect(!bench.alerts.contains { $0.contains("default/shop") })
   }
@@ -97,28 +108,30 @@ extension ControllerBench {
   func cured() async throws {
     let bench = try ControllerBench.withTraefik(Recording.site("headers").forNginx())
     try await bench.waitForAlert(with: "default/headers")
-    bench.host.state.routes = try Recording.routers().map {
+    bench.host.state.routes = try Recording().routers().map {
       TraefikRoute($0.merged(with: ["service": "default-web-80"]))
     }
     try await bench.wait(for: "its end") { !bench.alerts.contains { $0.contains("headers") } }
   }
 
-  @Test("A path without a route is named beside the paths that have one")
-  func inPart() async throws {
+  @Test(
+    "A path without a route is named beside the paths that have one", arguments: Recording.versions)
+  func inPart(version: String) async throws {
     var half = Recording.site("half")
     half.spec.rules += Recording.site("half", path: "/api").spec.rules
-    let bench = try ControllerBench.withTraefik(half)
+    let bench = try ControllerBench.withTraefik(half, version: version)
     try await bench.waitForAlert(with: "default/half is served only in part", "service not found")
   }
 
-  @Test("A dropped route of an IngressRoute is named")
-  func otherRoute() async throws {
-    try await ControllerBench.withTraefik().waitForAlert(with: "board.example", "default-none")
+  @Test("A dropped route of an IngressRoute is named", arguments: Recording.versions)
+  func otherRoute(version: String) async throws {
+    let bench = try ControllerBench.withTraefik(version: version)
+    try await bench.waitForAlert(with: "board.example", "default-none")
   }
 
   @Test("A line of a Secret that Traefik quotes is not passed on")
   func password() throws {
-    let router = try #require(Recording.routers().first { $0["name"].text.contains("-secret-") })
+    let router = try #require(Recording().routers().first { $0["name"].text.contains("-secret-") })
     try #require(router["error"].elements.first?.text.contains("sesame") == true)
     #expect(TraefikRoute(router).errors == ["error parsing BasicUser: (a line of the Secret)"])
   }
@@ -132,7 +145,7 @@ extension ControllerBench {
       }
     }
     try await waitForDenial(at: 40)
-    bench.host.state.routes = try Recording.routers().map { router in
+    bench.host.state.routes = try Recording().routers().map { router in
       let isShop = router["name"] == "default-shop-shop-example@kubernetes"
       return TraefikRoute(isShop ? router.merged(with: ["priority": 50]) : router)
     }
@@ -181,7 +194,7 @@ extension ControllerBench {
     var strict = Recording.site("api")
     strict[router: "tls.options"] = "default-strict@kubernetescrd"
     let bench = try ControllerBench.withTraefik(strict)
-    bench.host.state.routes = try Recording.routers().map {
+    bench.host.state.routes = try Recording().routers().map {
       let secure: JSONValue = ["entryPoints": ["websecure"], "tls": ["options": "default"]]
       return TraefikRoute($0.merged(with: secure))
     }
@@ -194,6 +207,58 @@ extension ControllerBench {
     strict[router: "tls.options"] = "default-strict@kubernetescrd"
     let bench = try ControllerBench.withTraefik(strict, Ingress("all", hosts: ["*.example"]))
     try await bench.waitForAlert(with: "default/strict", "another route serves a.example")
+  }
+
+  @Test("All versions of Traefik give muster the same routes and errors")
+  func versions() throws {
+    let recordings = Recording.versions.map { Recording(version: $0) }
+    let routes = try recordings.map { try $0.routers().map(TraefikRoute.init) }
+    #expect(routes[0] == routes[1])
+    #expect(routes[1].contains { $0.ingress == "default/shop" })
+    #expect(try recordings[0].log() == recordings[1].log())
+  }
+
+  @Test("An answer in an unknown form is named with Traefik's version, and without a cause")
+  func unknownForm() async throws {
+    let bench = try ControllerBench.withTraefik(Recording.site("shop"))
+    bench.host.state.routes = try Recording().routers().map {
+      TraefikRoute($0.merged(with: ["observability": "other"]))
+    }
+    try await bench.waitForAlert(
+      with: "traefik:v3.7.15 answers in a form that muster does not know")
+    #expect(bench.alerts.count == 1 && !bench.alerts[0].contains("NetworkPolicy"))
+  }
+
+  @Test(
+    "A negated condition is not one that a request must meet",
+    arguments: [
+      (#"PathPrefix("/") && !Host("a")"#, [], ["a"]),
+      (#"!(Host("a") || Host("b")) && Host("c")"#, ["c"], ["a", "b"]),
+      (#"!Header("x", "!(") && Host("a") && !(!Host("b"))"#, ["a", "b"], []),
+      (#")) Host("!a") !"#, ["!a"], []),
+    ] as [(String, [String], Set<String>)])
+  func negation(rule: String, hosts: [String], excluded: Set<String>) {
+    let route = TraefikRoute(JSONValue(fields: ["rule": .string(rule)]))
+    #expect(route.arguments(of: "Host") == hosts && route.excludedHosts == excluded)
+  }
+
+  /// Traefik's source after 3.7.15 builds such a rule, and its length is its priority.
+  @Test("A rule for any host that excludes the hosts of the class nginx takes no site's requests")
+  func excludedHosts() async throws {
+    let fallback = Ingress("fallback", in: "default", hosts: [""], path: "/").forNginx()
+    let office = Recording.site("office").forNginx(["whitelist-source-range": "10.0.0.0/8"])
+    let bench = try ControllerBench.withTraefik(fallback, office, Recording.site("shop"))
+    let rule = #"PathPrefix("/") && !(Host("office.example") || Host("other.example"))"#
+    let change = JSONValue(fields: ["rule": .string(rule), "priority": .number(rule.count)])
+    bench.host.state.routes = try Recording().routers().map { router in
+      let isFallback = router["name"] == "default-fallback-rule-0-path-0@kubernetesingressnginx"
+      return TraefikRoute(isFallback ? router.merged(with: change) : router)
+    }
+    try await bench.wait(for: "a higher route for the shop") {
+      try bench.ownRoutes("rank").map(\.priority) == [rule.count + 1]
+    }
+    try await bench.nextPass()
+    #expect(try bench.ownRoutes("deny").isEmpty && bench.ownRoutes("guard").isEmpty)
   }
 
   @Test("A Traefik that cannot be asked is named, and no Ingress is blamed for it")

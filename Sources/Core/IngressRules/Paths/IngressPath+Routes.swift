@@ -23,6 +23,7 @@ extension IngressPath {
     }
     var observed = self
     observed.usualPriority = route?.priority ?? usualPriority
+    observed.excludedHosts = route?.excludedHosts ?? []
     return observed
   }
 

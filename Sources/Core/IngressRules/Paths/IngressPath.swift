@@ -34,6 +34,8 @@ package struct IngressPath {
   package private(set) var rank: [Int] = []
   /// The priority that Traefik gives it. It is an estimate until Traefik has listed the route.
   package var usualPriority = 0
+  /// The hosts that Traefik leaves out of this path, although it is for any host.
+  package var excludedHosts: Set<String> = []
   /// Names the path, or the part of it.
   package private(set) var identity: String
 
@@ -89,6 +91,13 @@ package struct IngressPath {
 
   /// Whether Kubernetes specifies its order.
   package var isPlain: Bool { !shape.isPattern || shape.isLiteral && !ingress.asksForPatterns }
+
+  /// Returns whether Traefik gives it no request for the hosts of another path.
+  package func excludesHosts(of other: IngressPath) -> Bool {
+    other.hosts.allSatisfy {
+      excludedHosts.contains($0) || excludedHosts.contains(HostName.wildcard(above: $0))
+    }
+  }
 
   /// Returns the part of it that a longer path of a rule for any host would take.
   package func part(under longer: PathShape) -> IngressPath {

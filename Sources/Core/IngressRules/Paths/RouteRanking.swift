@@ -172,6 +172,7 @@ package struct RouteRanking {
     let hosts = Set(path.hosts + path.hosts.map(HostName.wildcard(above:)) + [""])
     return hosts.sorted().flatMap { placed[$0] ?? [] }.filter {
       $0.path.rank != path.rank && !$0.path.entryPoints.isDisjoint(with: path.entryPoints)
+        && !$0.path.excludesHosts(of: path)
     }
   }
 

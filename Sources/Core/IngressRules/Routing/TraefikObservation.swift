@@ -70,8 +70,10 @@ struct TraefikObservation {
       failingSince = nil
       if reply.time != reading?.time { take(list) }
       reading = (pod, reply.time)
-    case .routes: noteFailure("its routes do not name their Ingresses", api, &pass)
-    case .noAnswer(let reason): noteFailure(reason, api, &pass)
+    case .routes(_, let name):
+      let pod = running.ready.first { $0.metadata.name == name }
+      noteFailure(Self.alert(aboutUnknownAnswerOf: pod, pass.cluster.setup), &pass)
+    case .noAnswer(let reason): noteFailure(Self.alert(aboutSilence: reason, api), &pass)
     default: break
     }
   }
@@ -133,23 +135,42 @@ struct TraefikObservation {
     lastDropped = rules
   }
 
-  private mutating func noteFailure(
-    _ reason: String, _ api: TraefikAPI, _ pass: inout ControllerPass
-  ) {
+  private mutating func noteFailure(_ alert: Alert, _ pass: inout ControllerPass) {
     let since = failingSince ?? pass.now
     failingSince = since
     guard pass.hasPassed(since + Self.gracePeriod) else { return }
     reading = nil
     otherDropped = []
+    pass.alerts.append(alert)
+  }
+
+  private static func alert(aboutSilence reason: String, _ api: TraefikAPI) -> Alert {
     let fix =
       api.isTurnedOff
       ? "muster unset \(SettingKey.traefik)api"
       : "the servers must reach port \(TraefikAPI.port) of its pods. Look for a NetworkPolicy "
         + "in \(AddOnObjects.namespace), and run: muster doctor"
-    pass.alerts.append(
-      Alert(
-        ConditionID(IngressRouteController.condition, kind: Alert.ingress),
-        text: "muster cannot ask Traefik which Ingresses it serves: "
-          + escapedForDisplay(reason, upTo: 200), fix: fix))
+    return alert(reason, fix: fix)
+  }
+
+  /// A ready pod serves muster's own Ingress. So a list without it has a form that muster cannot
+  /// read.
+  private static func alert(
+    aboutUnknownAnswerOf pod: Manifest<Kinds.Pod>?, _ setup: KubernetesSetup
+  ) -> Alert {
+    let image = pod?.body["spec"]["containers"].elements.first?["image"].text ?? "its pod"
+    let pin = Pin.traefik
+    let fix =
+      pin.chosen(in: setup) != nil
+      ? "muster unset \(pin.key)"
+      : "upgrade muster, or run: muster set \(pin.key)=\(TraefikRoute.newestTestedVersion)"
+    return alert("\(image) answers in a form that muster does not know", fix: fix)
+  }
+
+  private static func alert(_ reason: String, fix: String) -> Alert {
+    Alert(
+      ConditionID(IngressRouteController.condition, kind: Alert.ingress),
+      text: "muster cannot ask Traefik which Ingresses it serves: "
+        + escapedForDisplay(reason, upTo: 200), fix: fix)
   }
 }
