@@ -25,6 +25,7 @@ struct ComponentPlan: Sendable {
 
   static let defaultRuntime = "/run/containerd/containerd.sock"
   private static let metricsFlag = "containerd"
+  private static let modeFlag = "proxy-mode"
 
   /// - Parameter minor: the minor version of the component.
   init(
@@ -53,11 +54,13 @@ struct ComponentPlan: Sendable {
     if component == .kubelet { addMarks() }
   }
 
-  /// The flags for whose change it restarts. That for metrics waits for the next restart, since a
-  /// kubelet's makes pods unready.
+  /// The flags for whose change it restarts. Two wait for the next restart: the kubelet's flag for
+  /// metrics, since its restart makes pods unready, and kube-proxy's default mode, which a running
+  /// kube-proxy has already.
   var decisiveFlags: ComponentFlags {
     var decisive = flags
     if component == .kubelet, !chosen.has(Self.metricsFlag) { decisive.remove(Self.metricsFlag) }
+    if component == .proxy, !chosen.has(Self.modeFlag) { decisive.remove(Self.modeFlag) }
     return decisive
   }
 
@@ -228,6 +231,8 @@ struct ComponentPlan: Sendable {
       "cluster-cidr": ranges.pods,
       "healthz-bind-address": "\(node.listen.bracketed):10256",
       "metrics-bind-address": "\(node.loopback.bracketed):10249",
+      // Kubernetes plans to change its default, and warns about that from 1.37 on.
+      Self.modeFlag: "iptables",
     ]
   }
 

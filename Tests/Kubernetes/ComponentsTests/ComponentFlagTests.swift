@@ -34,6 +34,17 @@ import Testing
     #expect(server.names(of: .apiserver).contains("10.43.0.1"))
   }
 
+  @Test("kube-proxy is told its mode, and restarts only for the operator's")
+  func proxyMode() {
+    let name = "proxy-mode"
+    #expect(plan(.proxy).flags[name] == "iptables" && !plan(.proxy).decisiveFlags.has(name))
+    for chosen in [
+      plan(.proxy, ["kube-proxy.\(name)": "nftables"]), plan(.proxy, own: [name: "nftables"]),
+    ] {
+      #expect(chosen.flags[name] == "nftables" && chosen.decisiveFlags[name] == "nftables")
+    }
+  }
+
   @Test("NodeRestriction stays until it is disabled by name")
   func admission() {
     let name = "enable-admission-plugins"
