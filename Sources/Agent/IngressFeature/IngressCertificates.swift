@@ -59,13 +59,14 @@ package struct IngressCertificates: Sendable {
       "curl", "--silent", "--show-error", "--fail", "--globoff", "--max-time", "20",
       "--max-filesize", "65536",
     ]
+    var options = ProgramOptions(inheritsEnvironment: true)
     if let digest = setup[\.acmeCA] {
-      _ = try await agent.settingFile(digest)
-      command += ["--cacert", "\(agent.directory.settingFiles)/\(digest)"]
+      // AppArmor's profile for curl keeps it out of the data directory.
+      options.input = try await agent.settingFile(digest)
+      command += ["--cacert", "/dev/stdin"]
     }
     let address = setup.acmeDirectory
-    let answer = try await LocalMachine.attempt(
-      command + ["--url", address], .init(inheritsEnvironment: true))
+    let answer = try await LocalMachine.attempt(command + ["--url", address], options)
     guard answer.code == 0 else {
       // 60: its certificate is not trusted.
       let advice =

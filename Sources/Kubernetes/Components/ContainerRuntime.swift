@@ -126,7 +126,8 @@ struct RuntimeFacts: Equatable, Sendable {
       switch parts[0] {
       case "default_runtime_name": defaultRuntime = parts[1]
       case "SystemdCgroup" where parts[1].hasPrefix("true"): sectionsWithSystemd.append(section)
-      case "bin_dir", "bin_dirs": plugins.programs = parts[1]
+      // The image verifier of containerd 2 has a `bin_dir`, too.
+      case "bin_dir" where section.hasSuffix(".cni"), "bin_dirs": plugins.programs = parts[1]
       case "conf_dir": plugins.configurations = parts[1]
       default: break
       }

@@ -6,6 +6,7 @@ import FoundationEssentials
 import Glibc
 import Membership
 import NodeFiles
+import PlainText
 import Platform
 
 /// Starts and finds the components of one data directory.
@@ -30,12 +31,13 @@ struct SystemLauncher: ComponentLauncher {
     guard (FileStatus(program, followingLinks: true)?.mode ?? 0) & 0o111 != 0 else {
       throw Failure("\(program) is not executable; run: chmod +x \(shellQuoted(program))")
     }
-    let lines = try await LocalMachine.run([program, "--version"], .longTimeout).split(
-      separator: "\n")
+    let answer = try await LocalMachine.run([program, "--version"], .longTimeout)
+    let lines = answer.split(separator: "\n")
     let releases = lines.compactMap { KubernetesRelease($0.trimmingPrefix("Kubernetes v")) }
     guard let release = releases.last else {
       throw Failure(
-        "\(program) --version names no release of Kubernetes; put the official program there")
+        "\(program) --version names no release of Kubernetes, but prints "
+          + "\(quoted(String(answer.prefix(100)))). Put the official program there")
     }
     return release
   }
@@ -43,6 +45,8 @@ struct SystemLauncher: ComponentLauncher {
   func claimRuntime() throws { try OwnRuntime.claim(for: directory) }
 
   func linkRuntime() throws { if !UsualSocket.isSpokenFor { try UsualSocket().link() } }
+
+  func loadContainerProfile() async throws { try await ContainerProfile.load() }
 
   // MARK: Processes
 

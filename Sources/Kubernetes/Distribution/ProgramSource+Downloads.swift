@@ -1,4 +1,4 @@
-// Published files: downloaded with curl, verified, and unpacked with tar.
+// Published files: fetched, verified, and unpacked with tar.
 
 import Basics
 import Glibc
@@ -59,8 +59,7 @@ extension ProgramSource {
           file.members.isEmpty ? digest : try await ChunkedFile.digestAside(of: "\(ready)/\(name)")
       }
       // Otherwise the disk would begin to write only once all programs are here.
-      let paths = file.programs.map { "\(ready)/\($0)" }
-      try await LocalMachine.run(["sync", "--"] + paths, .longTimeout)
+      for name in file.programs { try await LocalMachine.sync("\(ready)/\(name)") }
       guard let original else {
         if file != candidates[0] {
           warn("the source lacks \(candidates[0].address), so an older version is taken")
@@ -72,44 +71,12 @@ extension ProgramSource {
     return digests
   }
 
-  private func url(_ address: String) -> String {
-    let encoded = text.split(separator: "/").map { "/" + percentEncoded(String($0)) }.joined()
-    return (isDirectory ? "file://\(encoded)/" : text.isEmpty ? "https://" : text + "/") + address
-  }
-
-  /// Runs curl, and again after each of the `pauses` while the server is busy.
-  private func curl(_ address: String, _ words: [String]) async throws -> Transfer {
-    for pause in Transfer.pauses {
-      let transfer = try await curlOnce(address, words)
-      guard transfer.metBusyServer else { return transfer }
-      try await Task.sleep(for: pause)
-    }
-    return try await curlOnce(address, words)
-  }
-
-  private func curlOnce(_ address: String, _ words: [String]) async throws -> Transfer {
-    guard let program = LocalMachine.find("curl") else {
-      throw Failure("curl is not installed; run: apt-get install curl ca-certificates")
-    }
-    let answer = try await LocalMachine.attempt(
-      [
-        program, "--silent", "--show-error", "--fail", "--globoff", "--netrc-optional",
-        "--location", "--proto-redir", text.hasPrefix("http:") ? "=http,https" : "=https",
-        "--connect-timeout", "15", "--speed-limit", "100", "--speed-time", "30",
-      ] + words + ["--url", url(address)], .init(limit: .seconds(86_400), inheritsEnvironment: true)
-    )
-    let code = answer.code
-    return Transfer(code: code, output: code == 0 ? answer.text : answer.errors)
-  }
-
-  private static let smallFile = ["--max-filesize", "65536", "--max-time", "60"]
-
   func lacks(_ address: String) async throws -> Bool {
-    try await curl(address, Self.smallFile).metNoFile
+    try await transfer(address).metNoFile
   }
 
   func content(of address: String) async throws -> String {
-    let transfer = try await curl(address, Self.smallFile)
+    let transfer = try await transfer(address)
     guard transfer.code == 0 else { throw transfer.failure(at: url(address)) }
     return transfer.output
   }
@@ -137,7 +104,7 @@ extension ProgramSource {
       let code = transfer.code
       if code == 0, try await ChunkedFile.digestAside(of: path) == digest { break }
       // 33 and 36: the server cannot resume.
-      if [0, 23, 33, 36].contains(code) { unlink(path) }
+      if [0, 33, 36].contains(code) { unlink(path) }
       if code == 0, !mayBeStale {
         throw Failure(
           "\(url(file.address)) does not have the SHA-256 that is published beside it, and was "
@@ -153,10 +120,9 @@ extension ProgramSource {
   private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)
     async throws -> Transfer
   {
-    let words = ["--continue-at", "-", "--max-filesize", "\(ProgramStore.fileLimit)", "-o", path]
-    return try await withThrowingTaskGroup(of: Transfer?.self) { tasks in
+    try await withThrowingTaskGroup(of: Transfer?.self) { tasks in
       defer { tasks.cancelAll() }
-      tasks.addTask { try await curl(address, words) }
+      tasks.addTask { try await transfer(address, to: path) }
       while true {
         tasks.addTask {
           try await Task.sleep(for: .milliseconds(200))

@@ -46,7 +46,8 @@ extension ProgramSource {
       try await LocalMachine.run(["install", "--", "\(text)/\(name)", staging], .longTimeout)
     } else if file.address.hasSuffix(".bz2") {
       guard LocalMachine.find("bzip2") != nil else {
-        throw Failure("\(name) is compressed with bzip2. Run: apt-get install bzip2")
+        let command = PackageInstaller.current.command(installing: [.bzip2])
+        throw Failure("\(name) is compressed with bzip2. Run: \(command)")
       }
       try store.directory.move(try await verified(file, showing: progress), to: program + ".bz2")
       try await LocalMachine.run(["bzip2", "-d", "-f", program + ".bz2"], .longTimeout)

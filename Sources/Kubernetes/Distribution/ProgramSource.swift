@@ -196,7 +196,9 @@ package struct ProgramSource: Sendable {
   private static func release(in directory: String) async throws -> KubernetesRelease {
     let words = try await LocalMachine.run([directory + "/kubelet", "--version"], .longTimeout)
     guard let release = KubernetesRelease(words.trimmingPrefix("Kubernetes v")) else {
-      throw Failure("that kubelet names no release of Kubernetes; take the official one")
+      throw Failure(
+        "that kubelet names no release of Kubernetes, but prints "
+          + "\(quoted(String(words.prefix(100)))). Take the official one")
     }
     return release
   }

@@ -7,10 +7,11 @@ import NodeFiles
 import Platform
 
 extension TarballStore {
-  private static let compressors: [(magic: [UInt8], program: String, package: String)] = [
-    ([0x1f, 0x8b], "gzip", "gzip"), ([0x28, 0xb5, 0x2f, 0xfd], "zstd", "zstd"),
-    ([0xfd, 0x37, 0x7a, 0x58], "xz", "xz-utils"), ([0x42, 0x5a, 0x68], "bzip2", "bzip2"),
-  ]
+  private static let compressors:
+    [(magic: [UInt8], program: String, package: PackageInstaller.Package)] = [
+      ([0x1f, 0x8b], "gzip", .gzip), ([0x28, 0xb5, 0x2f, 0xfd], "zstd", .zstd),
+      ([0xfd, 0x37, 0x7a, 0x58], "xz", .xz), ([0x42, 0x5a, 0x68], "bzip2", .bzip2),
+    ]
 
   /// Copies what a descriptor has into a temporary file, and unpacks it if it is compressed.
   /// - Returns: the path of that file, which the caller adopts or deletes.
@@ -26,8 +27,8 @@ extension TarballStore {
       return path
     }
     guard let program = LocalMachine.find(format.program) else {
-      throw Failure(
-        "it is compressed with \(format.program). Run: apt-get install \(format.package)")
+      let command = PackageInstaller.current.command(installing: [format.package])
+      throw Failure("it is compressed with \(format.program). Run: \(command)")
     }
     try expand(packed, with: program, to: path)
     return path

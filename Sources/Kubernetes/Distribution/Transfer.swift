@@ -3,10 +3,12 @@ import Membership
 import PlainText
 import Platform
 
-/// How one run of curl has ended.
+/// How one attempt to get a file has ended.
 struct Transfer: Sendable {
   /// The pauses before a busy server is asked again.
   static let pauses: [Duration] = [1, 2, 4, 8].map { .seconds($0) }
+  /// A directory lacks the file. It has curl's code for that.
+  static let missingFile = Transfer(code: 37, output: "there is no such file")
 
   /// curl's exit code.
   var code: Int32
@@ -32,13 +34,12 @@ struct Transfer: Sendable {
       switch code {
       case 22 where metBusyServer: "The server stays busy; repeat the command later"
       case 22, 37: "See whether that release exists, and whether a mirror has the file"
-      case 23: "Make room on the disk, and repeat the command"
       default:
         "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
           + "mirror or a folder with --from"
       }
     return Failure(
       "cannot get \(url): \(escapedForDisplay(String(reason))). \(advice)",
-      [22, 23, 37].contains(code) ? .failed : .unreachable)
+      [22, 37].contains(code) ? .failed : .unreachable)
   }
 }

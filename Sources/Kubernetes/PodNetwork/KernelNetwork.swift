@@ -3,6 +3,7 @@
 import Basics
 import Glibc
 import Membership
+import PlainText
 import Platform
 
 enum KernelNetwork {
@@ -47,9 +48,10 @@ enum KernelNetwork {
   private static func host(_ text: String?) -> Host? { text.flatMap { try? Host(parsing: $0) } }
 
   private static func read<Value: Decodable>(_ command: String) async throws -> Value {
-    let text = try await LocalMachine.run(command.split(separator: " ").map(String.init))
+    let words = command.split(separator: " ").map(String.init)
+    let text = try await LocalMachine.run(words)
     do { return try JSON.decode(Value.self, json(in: text.isEmpty ? "[]" : text)) } catch {
-      throw Failure("the output of `\(command)` cannot be read: \(error)")
+      throw await LocalMachine.unknownAnswer(of: command, text, versionCommand: [words[0], "-V"])
     }
   }
 
@@ -162,11 +164,16 @@ enum KernelNetwork {
   }
 
   /// Returns the members in muster's table, and the number of its rules; nil if the table is gone,
-  /// or has a form that muster does not write.
+  /// or has members that muster does not write.
   static func table() async throws -> (members: [NetworkEntry], rules: Int)? {
-    guard let text = try await listing(ofNft: ["--json", "list", "table", "inet", "muster"]),
-      let table = try? JSON.decode(Table.self, json(in: text))
-    else { return nil }
+    let words = ["--json", "list", "table", "inet", "muster"]
+    guard let text = try await listing(ofNft: words) else { return nil }
+    guard (try? JSON.decode(JSONValue.self, json(in: text)))?["nftables"].elements.first != nil
+    else {
+      throw await LocalMachine.unknownAnswer(
+        of: "nft " + words.joined(separator: " "), text, versionCommand: ["nft", "--version"])
+    }
+    guard let table = try? JSON.decode(Table.self, json(in: text)) else { return nil }
     let hosts = table.nftables.flatMap { $0.set?.elem ?? [] }.compactMap(host)
     return (hosts.map(NetworkEntry.member), table.nftables.count { $0.rule != nil })
   }

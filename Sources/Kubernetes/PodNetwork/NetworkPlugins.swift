@@ -101,7 +101,7 @@ package struct NetworkPlugins: Codable, Equatable, Sendable {
         continue
       }
       try await LocalMachine.run(["install", "-Dp", "--", "\(source)/\(name)", path + ".new"])
-      try await LocalMachine.run(["sync", "--", path + ".new"], .longTimeout)
+      try await LocalMachine.sync(path + ".new")
       try await LocalMachine.change(path) { path in
         guard rename(path + ".new", path) == 0,
           FileSystem.syncDirectory(FileSystem.parent(of: path)) == nil

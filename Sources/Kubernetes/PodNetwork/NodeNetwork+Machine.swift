@@ -12,18 +12,42 @@ extension NodeNetwork {
     if let rival = try await plugins.rival() {
       return "another network plugin has \(rival). Remove that plugin and its file"
     }
-    let packages = [
-      "ip": "iproute2", "bridge": "iproute2", "nft": "nftables", "iptables": "iptables",
+    let packages: [String: PackageInstaller.Package] = [
+      "ip": .iproute, "bridge": .iproute, "nft": .nftables, "iptables": .iptables,
     ]
     var missing = Set(packages.filter { LocalMachine.find($0.key) == nil }.values)
-    if try await !plugins.areAvailable() { missing.insert("containernetworking-plugins") }
+    if try await !plugins.areAvailable() { missing.insert(.networkPlugins) }
     guard missing.isEmpty else {
-      return "programs for the pods' network are missing. Run: apt-get install "
-        + missing.sorted().joined(separator: " ")
+      return "programs for the pods' network are missing. Run: "
+        + PackageInstaller.current.command(installing: missing)
     }
+    guard !exists(in: directory), try LocalMachine.device(NetworkLayout.device) == nil else {
+      return nil
+    }
+    if let why = try await tunnelObstacle() { return why }
+    return try await firewallObstacle()
+  }
 
+  /// Tries a rule like those of kube-proxy, in a network namespace that ends with the trial.
+  private static func firewallObstacle() async throws -> String? {
+    let rule = "-A POSTROUTING -m comment --comment muster -m conntrack --ctstate NEW -j MASQUERADE"
+    let trial = try await LocalMachine.attempt(
+      ["unshare", "--net", "iptables", "--wait", "-t", "nat"]
+        + rule.split(separator: " ").map(String.init))
+    guard trial.code != 0 else { return nil }
+    let signs = ["missing kernel module", "No chain/target/match", "do you need to insmod"]
+    guard signs.contains(where: { trial.errors.firstRange(of: $0) != nil }) else {
+      throw trial.failure(of: "iptables")
+    }
+    let advice =
+      PackageInstaller.current == .dnf
+      ? "Run: dnf install kernel-modules-extra-$(uname -r)"
+      : "Install the modules of the running kernel, or reboot if it was upgraded"
+    return "the kernel lacks modules for iptables (\(trial.summary)). \(advice)"
+  }
+
+  private static func tunnelObstacle() async throws -> String? {
     let device = NetworkLayout.device
-    guard !exists(in: directory), try LocalMachine.device(device) == nil else { return nil }
     func attempt(_ line: String) async throws -> ProgramOutput {
       try await LocalMachine.attempt(["ip"] + line.split(separator: " ").map(String.init))
     }

@@ -6,6 +6,7 @@ import NIOCore
 import NIOPosix
 import NodeFiles
 import PlainText
+import Platform
 import Projections
 
 /// What the doctor knows about the Kubernetes that muster runs on this node.
@@ -48,12 +49,13 @@ extension DoctorCheck {
         ? .pass("all of Kubernetes \(found.answer.version ?? "") are ready")
         : .warn("not ready yet: \(joinedList(open, "and"))", next: next)
     },
-    componentCheck("K8S-05", "container runtime") { _, found in
+    componentCheck("K8S-05", "container runtime") { facts, found in
       found.hasRuntime
         ? .pass(found.runtime)
         : .fail(
           "none answers at \(found.runtime), so no pod runs here",
-          fix: "systemctl start containerd || apt-get install containerd")
+          fix: "systemctl start containerd || "
+            + facts.installer.command(installing: [.containerd]))
     },
     componentCheck("K8S-06", "network plugin") { facts, _ in
       guard let own = facts.ownNode else { return .skip("the agent reports no status") }
@@ -82,7 +84,7 @@ extension DoctorCheck {
       if NodeRow.isLackOfNetwork(reason) { return .skip("it waits for a network plugin") }
       return .fail("it is not Ready: \(reason)", next: facts.muster("status"))
     },
-    componentCheck("K8S-09", "conntrack") { _, found in
+    componentCheck("K8S-09", "conntrack") { facts, found in
       guard found.answer.components.contains(where: { $0.name == "kube-proxy" }) else {
         return .skip("muster runs no kube-proxy here")
       }
@@ -90,7 +92,7 @@ extension DoctorCheck {
         ? .pass("installed")
         : .warn(
           "it is missing, so pods here keep their connections to an API server that fails",
-          fix: "apt-get install conntrack")
+          fix: facts.installer.command(installing: [.conntrack]))
     },
     componentCheck("K8S-10", "safe defaults") { facts, found in
       guard let isHardened = found.answer.isHardened else {

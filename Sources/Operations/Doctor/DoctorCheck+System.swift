@@ -4,6 +4,7 @@ import AgentAPI
 import Basics
 import Membership
 import NodeOptions
+import Platform
 import WorkerProxy
 
 extension DoctorCheck {
@@ -74,9 +75,12 @@ extension DoctorCheck {
   private static func unmanaged(_ facts: DoctorFacts) -> Verdict {
     let finding =
       "the agent was not started by systemd, so it will not start when the machine does"
+    let installation =
+      facts.installer == .apt
+      ? "apt install ./muster_*.deb" : "tar -C /usr/local -xzf muster-*-linux-*.tar.gz"
     return facts.hasUnitFile
       ? .warn(finding, fix: facts.afterStop("systemctl enable --now muster"))
-      : .warn(finding + "; the package has a muster.service", next: "apt install ./muster_*.deb")
+      : .warn(finding + "; the package has a muster.service", next: installation)
   }
 
   static let proxy = [

@@ -100,6 +100,7 @@ struct DoctorFactCollector: Sendable {
     facts.hasServiceManager = directory.exists("/run/systemd/system")
     let unit = ["/etc", "/usr/local/lib", "/usr/lib", "/lib"].lazy
       .compactMap { ProcFiles.text("\($0)/systemd/system/muster.service") }.first
+    facts.installer = .current
     facts.hasUnitFile =
       unit.map { directory.path == DataDirectory.defaultPath || $0.contains(directory.path) }
       ?? false

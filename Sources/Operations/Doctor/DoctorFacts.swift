@@ -235,6 +235,7 @@ struct DoctorFacts: Sendable {
   var hasServiceManager = false
   /// Whether there is a muster.service for this data dir.
   var hasUnitFile = false
+  var installer = PackageInstaller.apt
   /// Whether no node was ever started in the data dir.
   var isFresh = false
 

@@ -40,8 +40,8 @@ struct AddOnOptions: ParsableArguments {
     try await agent.requireArchiveServer()
     let store = ProgramStore(agent.directory)
     guard let set = try store.current else {
-      throw Failure(
-        "this node has its own programs. Run: apt-get install containernetworking-plugins")
+      let command = PackageInstaller.current.command(installing: [.networkPlugins])
+      throw Failure("this node has its own programs. Run: \(command)")
     }
     guard !options.dryRun else {
       Terminal.note("note: the standard CNI plugins would be fetched for all nodes")

@@ -88,8 +88,10 @@ enum CommandLineArguments {
       "drain": "to move the pods off a node: muster maintenance enter NODE --drain",
       "cordon": "muster kubectl cordon NODE",
       "uncordon": "after a drain: muster maintenance exit NODE. Else: muster kubectl uncordon NODE",
-      "uninstall":
-        "muster leave takes this node out; apt purge muster then deletes all but volumes",
+      "uninstall": "muster leave takes this node out"
+        + (PackageInstaller.current == .apt
+          ? "; apt purge muster then deletes all but volumes" : "")
+        ,
     ]
     if let advice = others[word.lowercased()] {
       return ValidationError("there is no command \(word): \(advice)")

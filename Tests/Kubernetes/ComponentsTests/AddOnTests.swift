@@ -99,7 +99,7 @@ import Volumes
   @Test("What containerd 1 and 2 say of themselves is read")
   func runtimeFacts() throws {
     let old = RuntimeFacts(
-      configuration: "  bin_dir = \"/usr/lib/cni\"\n"
+      configuration: "[plugins.cri.cni]\n  bin_dir = \"/usr/lib/cni\"\n"
         + "[plugins.'cri'.containerd.runtimes.runc.options]\n  SystemdCgroup = true\n",
       version: "containerd github.com/containerd/containerd 1.6.20~ds1 1.6.20~ds1-1")
     let new = RuntimeFacts(

@@ -130,6 +130,18 @@ final class ResticTests: Sendable {
     #expect(try await restoredRow() == "precious\n")
   }
 
+  @Test(
+    "An answer in an unknown form is named with restic's version",
+    arguments: ["snapshots", "backup"])
+  func unknownAnswer(command: String) async throws {
+    try wrap(#"if [[ "$*" == *" \#(command) "* ]]; then echo '[1]'; else real "$@"; fi"#)
+    let failure = await #expect(throws: Failure.self) {
+      try await self.save()
+      _ = try await self.repository.backups()
+    }
+    #expect(failure?.description.contains("`restic \(command)` (restic 0.") == true)
+  }
+
   @Test("Only a live backup may lack files that have vanished, and no others")
   func vanished() async throws {
     // No test can delete a file at the right moment, so restic's error gets that reason.

@@ -5,6 +5,10 @@ import Platform
 
 /// muster's own containerd runs only from programs that muster has fetched. It needs no API server.
 final class ContainerdRules: ComponentRules {
+  private var hasLoadedProfile = false
+  /// Why the last attempt to load the `ContainerProfile` has failed.
+  private var profileProblem: String?
+
   override func isEnabled(on supervisor: isolated Supervisor) -> Bool {
     supervisor.node.hasManagedPrograms
   }
@@ -12,6 +16,18 @@ final class ContainerdRules: ComponentRules {
   override func mayStart(_ state: ComponentState, on supervisor: isolated Supervisor) async -> Bool
   {
     true
+  }
+
+  /// Containers run with containerd's own profile, too, so a failure here is only a note.
+  override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async throws {
+    guard supervisor.machine.stacksAppArmor, !hasLoadedProfile else { return }
+    do {
+      try await supervisor.launcher.loadContainerProfile()
+      hasLoadedProfile = true
+      profileProblem = nil
+    } catch {
+      profileProblem = "\(error)"
+    }
   }
 
   override func willStart(on supervisor: isolated Supervisor) throws {
@@ -27,9 +43,9 @@ final class ContainerdRules: ComponentRules {
   }
 
   func note(on supervisor: isolated Supervisor) -> String? {
-    guard supervisor.runs(.containerd), supervisor.machine.stacksAppArmor else { return nil }
-    return "with this kernel's AppArmor, what kubectl exec or a probe starts may be unable to send "
-      + "signals; see \"Ubuntu\" in the manual's Requirements.md"
+    guard supervisor.runs(.containerd), let profileProblem else { return nil }
+    return "muster cannot load its AppArmor profile for containers (\(profileProblem)), so the "
+      + "processes of kubectl exec and of probes may be unable to send signals"
   }
 
   /// Returns the directory of its program; nil if the node uses the machine's runtime.

@@ -129,7 +129,7 @@ final class KubeletRules: ComponentRules {
     state.nextCheck = .zero
     throw ComponentProblem(
       text: "there is no container runtime at \(escapedForDisplay(socket))",
-      fix: "apt-get install containerd")
+      fix: PackageInstaller.current.command(installing: [.containerd]))
   }
 
   override func willStart(on supervisor: isolated Supervisor) {

@@ -6,7 +6,7 @@ import Projections
 
 /// Runs a pod's dump command in its container, as `kubectl exec` would.
 struct PodCommand {
-  private struct Container: Decodable {
+  struct Container: Decodable {
     var id: String
     var status: String
     var annotations: [String: String]?
@@ -27,8 +27,7 @@ struct PodCommand {
 
   func run() async throws {
     let listed = try await LocalMachine.run(runc + ["list", "--format=json"])
-    let line = listed.split(separator: "\n").last { $0.hasPrefix("[") } ?? "[]"
-    let container = try JSON.decode([Container].self, Array(line.utf8)).first { container in
+    let container = try await Self.containers(in: listed, of: runc[0]).first { container in
       let names = ["sandbox-namespace", "sandbox-name", "container-name"].compactMap {
         container.annotations?["io.kubernetes.cri.\($0)"]
       }
@@ -49,5 +48,14 @@ struct PodCommand {
     let end =
       output.ending == .timedOut ? "took more than an hour" : "ended with exit code \(output.code)"
     throw Failure("the dump command of \(dump.pod) \(end); try it with muster kubectl exec")
+  }
+
+  /// Reads runc's list, which is `null` without containers.
+  static func containers(in listed: String, of runc: String) async throws -> [Container] {
+    let line = listed.split(separator: "\n").last { $0.hasPrefix("[") || $0 == "null" } ?? ""
+    if line == "null" { return [] }
+    if let containers = try? JSON.decode([Container].self, Array(line.utf8)) { return containers }
+    throw await LocalMachine.unknownAnswer(
+      of: "runc list", listed, versionCommand: [runc, "--version"])
   }
 }

@@ -24,11 +24,11 @@ struct ResticReport {
   /// Why it has left out files, one text for each.
   private let reasons: [String]
 
-  init(_ output: ProgramOutput) throws {
-    guard let summary = output.lines.last(where: { $0.firstRange(of: "snapshot_id") != nil }) else {
-      throw Failure("restic names no snapshot: \(output.summary)")
-    }
-    let fields = try JSON.decode(Summary.self, Array(summary.utf8))
+  /// Returns nil if the output has no summary in a known form.
+  init?(_ output: ProgramOutput) {
+    guard let summary = output.lines.last(where: { $0.firstRange(of: "snapshot_id") != nil }),
+      let fields = try? JSON.decode(Summary.self, Array(summary.utf8))
+    else { return nil }
     snapshot = fields.id
     total = DirectoryCopy.Total(files: fields.files ?? 0, bytes: fields.bytes ?? 0)
     func isLoss(_ text: String) -> Bool {

@@ -73,12 +73,10 @@ package struct ResticRepository: Sendable {
     let output = try await run(["snapshots", "--no-lock"], limit: Self.listLimit)
     if output.code == Code.noRepository { return nil }
     try check(output)
-    guard let line = output.lines.last(where: { $0.hasPrefix("[") }) else {
-      throw Failure("restic gives no list of backups: \(output.summary)")
-    }
-    return try JSON.decode([ResticSnapshot].self, Array(line.utf8)).compactMap {
-      $0.backup(of: name)
-    }
+    guard let line = output.lines.last(where: { $0.hasPrefix("[") }),
+      let snapshots = try? JSON.decode([ResticSnapshot].self, Array(line.utf8))
+    else { throw await unknownAnswer(output, of: "snapshots") }
+    return snapshots.compactMap { $0.backup(of: name) }
   }
 
   /// Returns the backups of all clusters, in no order.
@@ -145,7 +143,8 @@ package struct ResticRepository: Sendable {
       hasCache ? ["--cleanup-cache", "--cache-dir", dataDirectory.resticCache] : ["--no-cache"]
     if usesSSH {
       guard LocalMachine.find("ssh") != nil else {
-        throw Failure("ssh is not installed. Run: apt-get install openssh-client")
+        let command = PackageInstaller.current.command(installing: [.ssh])
+        throw Failure("ssh is not installed. Run: \(command)")
       }
       options += ["--option", "sftp.args=-oBatchMode=yes"]
     }
@@ -154,6 +153,12 @@ package struct ResticRepository: Sendable {
     let output = await LocalMachine.outcome(of: wrapper + [program] + options + words, work)
     try Task.checkCancellation()
     return output
+  }
+
+  func unknownAnswer(_ output: ProgramOutput, of command: String) async -> Failure {
+    await LocalMachine.unknownAnswer(
+      of: "restic \(command)", output.text.isEmpty ? output.errors : output.text,
+      versionCommand: [program, "version"])
   }
 
   func check(_ output: ProgramOutput) throws {

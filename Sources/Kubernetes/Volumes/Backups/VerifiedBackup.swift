@@ -137,7 +137,9 @@ struct VerifiedBackup {
     }
     let lacksFiles = output.code == ResticRepository.Code.someFilesMissing
     if !lacksFiles { try repository.check(output) }
-    let report = try ResticReport(output)
+    guard let report = ResticReport(output) else {
+      throw await repository.unknownAnswer(output, of: "backup")
+    }
     guard lacksFiles, let defect = report.defect(isLive: label.kind != .consistent) else {
       return report
     }

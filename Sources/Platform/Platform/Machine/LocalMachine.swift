@@ -1,4 +1,5 @@
 import Glibc
+import PlainText
 
 /// The one way to other programs, and to paths that muster does not own.
 ///
@@ -40,6 +41,22 @@ package enum LocalMachine {
     Task.isCancelled ? ProgramOutput(.stopped) : await access.run(words, options)
   }
 
+  /// Returns the error for output that muster cannot read. It names the program's version, and no
+  /// cause.
+  /// - Parameters:
+  ///   - command: what has printed it, as the operator would type it.
+  ///   - versionCommand: the words that print that program's version.
+  package static func unknownAnswer(of command: String, _ text: String, versionCommand: [String])
+    async -> Failure
+  {
+    let answer = await outcome(of: versionCommand, .init())
+    let version = (answer.code == 0 ? answer.lines.first : nil) ?? "version unknown"
+    return Failure(
+      "`\(command)` (\(escapedForDisplay(String(version), upTo: 100))) answers in a form that "
+        + "muster does not know: \(quoted(String(text.prefix(200)))). Upgrade muster, or use an "
+        + "earlier version of that program")
+  }
+
   /// Returns the path of a standard program; nil if it is not installed.
   package static func find(_ program: String) -> String? { access.find(program) }
 
@@ -74,6 +91,16 @@ package enum LocalMachine {
     guard try await status(of: path) != nil else { return }
     try await change(path) { path in
       guard unlink(path) == 0 || errno == ENOENT else { throw Failure.system("remove", path) }
+    }
+  }
+
+  /// Makes the content of a file durable. The program `sync` of uutils would flush all file systems
+  /// for that, and so wait for every disk and server.
+  package static func sync(_ path: String) async throws {
+    try await change(path, within: ProgramOptions.longTimeout.limit) { path in
+      let file = Descriptor(open(path, O_RDONLY | O_CLOEXEC))
+      defer { file.close() }
+      guard file.number >= 0, fsync(file.number) == 0 else { throw Failure.system("sync", path) }
     }
   }
 
