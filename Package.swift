@@ -521,6 +521,7 @@ let layers: [Target] = [
 /// What `swift test` runs. The tests that search many cases are targets of tools/optimised-tests.
 let laws: [Target] = [
   .target(name: "TestProcess", path: "Tests/Platform/TestProcess"),
+  library("Tests/Platform/TestSupport"),
   .target(name: "Allocations", path: "Tests/Core/Allocations"),
   tests(
     "Tests/Core/ControllersTests",
@@ -531,7 +532,7 @@ let laws: [Target] = [
       "Platform", "Projections", "Raft", "Replication", "TraefikReports", "VolumeRules", "Logging",
     ]),
   tests(
-    "Tests/Core/MembershipTests", ["Basics", "Membership", "PlainText", "Raft"],
+    "Tests/Core/MembershipTests", ["Basics", "Membership", "PlainText", "Raft", "TestSupport"],
     exclude: ["RolePolicyOracleTests.swift"]),
   tests("Tests/Core/MonitoringTests", ["Basics", "Monitoring"]),
   tests(
@@ -546,23 +547,26 @@ let laws: [Target] = [
       "Simulator",
     ]),
   tests("Tests/Core/SchemaTests", ["Basics", "Membership", "PlainText", "Raft", "Schema"]),
-  tests("Tests/Platform/LMDBTests", ["LMDB", "Raft"]),
+  tests("Tests/Platform/LMDBTests", ["LMDB", "Raft", "TestSupport"]),
   tests("Tests/Platform/YAMLTests", ["YAML"]),
   tests(
-    "Tests/Storage/CrashTests", ["EventLog", "Raft", "log-load", "datastore-load"],
+    "Tests/Storage/CrashTests", ["EventLog", "Raft", "TestSupport", "datastore-load", "log-load"],
     exclude: ["Shim"]),
   tests(
     "Tests/Storage/DatastoreStorageTests",
-    ["Basics", "Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication"]),
-  tests("Tests/Storage/EventLogTests", ["Basics", "EventLog", "LMDB", "Raft"]),
+    [
+      "Basics", "Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication",
+      "TestSupport",
+    ]),
+  tests("Tests/Storage/EventLogTests", ["Basics", "EventLog", "LMDB", "Raft", "TestSupport"]),
   tests(
     "Tests/Storage/EventHistoryTests",
     [
       "Basics", "EventHistory", "EventLog", "Membership", "PlainText", "Projections", "Raft",
-      "Schema", "Crypto",
+      "Schema", "TestSupport", "Crypto",
     ]),
   tests("Tests/Storage/PeerDataTests", ["EventLog", "Raft"]),
-  tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft"]),
+  tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft", "TestSupport"]),
   program("Tests/Storage/datastore-load", ["Datastore", "DatastoreStorage", "Raft"]),
   program("Tests/Storage/log-load", ["EventLog", "Raft"]),
   tests(
@@ -578,14 +582,14 @@ let laws: [Target] = [
   tests(
     "Tests/Network/TransportTests",
     [
-      "Basics", "Certificates", "Platform", "Proxy", "Transport", "NIOCore", "NIOPosix", "NIOSSL",
-      "X509",
+      "Basics", "Certificates", "Platform", "Proxy", "TestSupport", "Transport", "NIOCore",
+      "NIOPosix", "NIOSSL", "X509",
     ]),
   tests(
     "Tests/Node/NodeTests",
     [
       "AgentAPI", "Basics", "Certificates", "EventHistory", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "Schema",
+      "NodeOptions", "Platform", "Schema", "TestSupport",
     ]),
   tests(
     "Tests/Kubernetes/ComponentsTests",
@@ -651,10 +655,19 @@ let laws: [Target] = [
   tests("Tests/Programs/TidyTests"),
 ]
 
-/// These run the built program. tools/test gives each suite a process of its own.
-let integrationTests = tests(
-  "Tests/Integration/ProgramTests",
-  ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"])
+let integrationTests: [Target] = [
+  // These run restic and traefik.
+  tests(
+    "Tests/Integration/ExternalProgramTests",
+    [
+      "AgentAPI", "Basics", "Membership", "NodeFiles", "Platform", "Projections", "Proxy",
+      "Volumes", "WorkerProxy",
+    ]),
+  // These run the built program. tools/test gives each suite a process of its own.
+  tests(
+    "Tests/Integration/ProgramTests",
+    ["Datastore", "EtcdAPI", "EtcdTestClient", "Linearizability", "Raft"]),
+]
 
 let package = Package(
   name: "muster",
@@ -681,7 +694,7 @@ let package = Package(
     .package(url: "https://github.com/swift-server/swift-service-lifecycle.git", from: "2.13.0"),
     .package(url: "https://github.com/apple/swift-http-types.git", from: "1.8.0", traits: []),
   ],
-  targets: layers + laws + (hasIntegrationTests ? [integrationTests] : [])
+  targets: layers + laws + (hasIntegrationTests ? integrationTests : [])
 )
 
 // SwiftPM compiles a target again only if a direct dependency changes. But the target's code also

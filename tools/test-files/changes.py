@@ -9,6 +9,7 @@ from pathlib import Path
 from parts import SCENES
 
 NO_PART = r"(?!)"
+UNIT = r"unit|searches"
 PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
 ALL_SCENES = f"{SCENES}.*"
 NO_SCENE = f"(?!{SCENES}).*"
@@ -31,11 +32,12 @@ RULES = [
     (r"tools/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),
     (r"tools/demo", r"demo.*"),
     (r"tools/optimised-tests/", r"simulation"),
+    (r"Tests/Integration/ExternalProgramTests/", r"external-programs"),
     (r"Tests/Integration/", PROGRAM_SUITES),
     (r"Tests/Network/EtcdComparison/", r"etcd"),
-    (r"Tests/(Network/EtcdTestClient|Platform/TestProcess|Storage/CrashTests/Shim)/", f"unit|{PROGRAM_SUITES}"),
-    (r"Tests/Core/MembershipTests/|Tests/Simulation/", r"unit|simulation"),
-    (r"Tests/", r"unit"),
+    (r"Tests/(Network/EtcdTestClient|Platform/TestProcess|Storage/CrashTests/Shim)/", f"{UNIT}|{PROGRAM_SUITES}"),
+    (r"Tests/Core/MembershipTests/|Tests/Simulation/", f"{UNIT}|simulation"),
+    (r"Tests/", UNIT),
     (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_(package|site)_upgrade"),
     (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_SCENE),
     (r"Sources/(?!Core/)", r"(?!simulation).*"),

@@ -1,6 +1,7 @@
 import Basics
 import Membership
 import Raft
+import TestSupport
 import Testing
 
 /// Random histories. Every decided event can be applied, and the invariants hold after it.
@@ -261,7 +262,8 @@ import Testing
   }
 
   @Test(
-    "In random histories, decided events apply and the invariants hold", arguments: 1...24)
+    "In random histories, decided events apply and the invariants hold",
+    arguments: 1...Search.size(short: 4, full: 24))
   func histories(seed: Int) {
     var walk = RandomHistory(seed: UInt64(seed))
     var pendingSince: UInt64?

@@ -1,5 +1,6 @@
 import Basics
 import Membership
+import TestSupport
 import Testing
 
 @Suite struct RolePolicyTests {
@@ -43,7 +44,7 @@ import Testing
     return (cluster, leader, observation)
   }
 
-  /// Calls `body` with every combination of roles and healths of `count` nodes.
+  /// Calls `body` with the combinations of roles and healths of `count` nodes.
   private func enumerate(
     _ count: Int, roles: [DatastoreRole?], healths: [Health], domains: [String],
     _ body: ([Piece]) -> Bool
@@ -51,7 +52,9 @@ import Testing
     let base = roles.count * healths.count
     var total = 1
     for _ in 0..<count { total *= base }
-    for number in 0..<total {
+    // The stride has no common factor with `base`, so that every digit takes all its values.
+    let step = count < 4 ? 1 : Search.size(short: 23, full: 1)
+    for number in stride(from: 0, to: total, by: step) {
       var rest = number
       let pieces = (0..<count).map { i in
         let digit = rest % base

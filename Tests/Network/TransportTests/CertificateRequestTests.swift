@@ -2,17 +2,18 @@
 
 import Basics
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Certificates
 
 @Suite("Certificate requests", .enabled(if: hasOpenSSL, "needs openssl"))
 struct CertificateRequestTests {
-  private let scratch: Scratch
+  private let scratch: ScratchDirectory
   private let ca: KubernetesCA
 
   init() throws {
-    scratch = try Scratch()
+    scratch = try ScratchDirectory()
     ca = try KubernetesCA.generate()
   }
 

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Certificates
@@ -6,7 +7,7 @@ import Testing
 @Suite struct KubernetesCATests {
   @Test("a CA is stored and loaded unchanged, and its key file is private")
   func roundTrip() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let made = try KubernetesCA.generate()
     try made.store(in: scratch.file("kubernetes"))
     let loaded = try KubernetesCA.load(from: scratch.file("kubernetes"))
@@ -41,7 +42,7 @@ import Testing
 
   @Test("a CA made by openssl is accepted unchanged", .enabled(if: hasOpenSSL, "needs openssl"))
   func foreign() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let key = scratch.file("ca.key")
     let certificate = scratch.file("ca.crt")
     let steps = [
@@ -90,7 +91,7 @@ import Testing
     "of two certificates for one key the one that expires last signs",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func sameKey() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let key = scratch.file("ca.key")
     try #require(
       try run("openssl", ["ecparam", "-name", "prime256v1", "-genkey", "-out", key]).0 == 0)
@@ -114,7 +115,7 @@ import Testing
     "openssl accepts a server certificate for every name and address, and for no other",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func serverCertificate() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let ca = try KubernetesCA.generate()
     let issued = try ca.issueServer(addresses: ["10.1.2.3", "fd00::7", "api.example"])
     let root = try scratch.write(ca.certificatePEM, to: "ca.crt")
@@ -143,7 +144,7 @@ import Testing
     "openssl finds user and groups in a client certificate, and rejects it for a server",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func clientCertificate() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let ca = try KubernetesCA.generate()
     let issued = try ca.issueClient(commonName: "admin", organizations: ["system:masters"])
     let root = try scratch.write(ca.certificatePEM, to: "ca.crt")
@@ -160,7 +161,7 @@ import Testing
     "a CA that the operator provides may have an RSA key",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func foreignCA() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let (status, text) = try run(
       "openssl",
       [

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 @testable import Certificates
@@ -7,7 +8,7 @@ import Testing
   @Test(
     "a stored identity is loaded unchanged, from files that only the owner can read")
   func roundTrip() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let made = try NodeIdentity.loadOrCreate(in: scratch.file("identity"))
     let loaded = try NodeIdentity.loadOrCreate(in: scratch.file("identity"))
     #expect(loaded.certificateDER == made.certificateDER)
@@ -23,7 +24,7 @@ import Testing
 
   @Test("a key that others can access is refused, and the message has the chmod command")
   func openKey() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     _ = try NodeIdentity.loadOrCreate(in: scratch.path)
     for mode in [0o640, 0o604, 0o620, 0o610] {
       try FileManager.default.setAttributes(
@@ -39,7 +40,7 @@ import Testing
 
   @Test("a link, another node's key, a lost key and damaged files are refused and left as they are")
   func damaged() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let key = scratch.file("node.key")
     _ = try NodeIdentity.loadOrCreate(in: scratch.path)
     try FileManager.default.moveItem(atPath: key, toPath: scratch.file("elsewhere"))
@@ -65,7 +66,7 @@ import Testing
 
   @Test("after a stop between the two files the key is kept and gets a new certificate")
   func interrupted() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let first = try NodeIdentity.loadOrCreate(in: scratch.path)
     try FileManager.default.removeItem(atPath: scratch.file("node.crt"))
     let second = try NodeIdentity.loadOrCreate(in: scratch.path)
@@ -116,7 +117,7 @@ import Testing
     "openssl computes the same digests, verifies the self-signed certificate, and finds no expiry",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func judgedByOpenSSL() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let identity = try NodeIdentity.loadOrCreate(in: scratch.path)
     let path = scratch.file("node.crt")
     let (_, fingerprint) = try run(

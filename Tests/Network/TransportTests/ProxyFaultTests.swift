@@ -3,6 +3,7 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Certificates
@@ -47,7 +48,7 @@ import Testing
     .enabled(if: TLSServer.isPossible, "needs openssl and python3"),
     arguments: [SIGKILL, SIGTERM, SIGSTOP])
   func serverFailure(signal: Int32) async throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     var servers: [TLSServer] = []
     for _ in 0..<3 { servers.append(try await TLSServer(scratch)) }
     let notices = Recorder<ProxyNotice>()
@@ -80,7 +81,7 @@ import Testing
     "an open connection is closed when its server stops answering, and not while it is healthy",
     .enabled(if: TLSServer.isPossible, "needs openssl and python3"))
   func silence() async throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let server = try await TLSServer(scratch)
     let proxy = proxy([server.address]) {
       $0.check = .handshake

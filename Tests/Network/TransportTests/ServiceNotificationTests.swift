@@ -1,5 +1,6 @@
 import Foundation
 import Platform
+import TestSupport
 import Testing
 
 @Suite struct ServiceNotificationTests {
@@ -25,7 +26,7 @@ import Testing
 
   @Test("the state arrives as one datagram, at a path and at an abstract name")
   func sends() throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let path = scratch.file("notify")
     let plain = try bound(Array(path.utf8) + [0])
     #expect(ServiceNotification.send("READY=1\nSTATUS=up", socket: path))

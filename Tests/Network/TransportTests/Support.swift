@@ -4,25 +4,14 @@ import NIOPosix
 import NIOSSL
 import Proxy
 import Synchronization
+import TestSupport
 import Testing
 import Transport
 
 /// The event loops that all tests share.
 let loops = MultiThreadedEventLoopGroup.singleton
 
-/// A directory that is removed with this value.
-final class Scratch: Sendable {
-  let path: String
-
-  init() throws {
-    path = NSTemporaryDirectory() + "/muster-transport-" + UUID().uuidString
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
-
-  func file(_ name: String) -> String { path + "/" + name }
-
+extension ScratchDirectory {
   func write(_ text: String, to name: String) throws -> String {
     try Data(text.utf8).write(to: URL(fileURLWithPath: file(name)))
     return file(name)

@@ -2,6 +2,7 @@ import Foundation
 import NIOCore
 import NIOPosix
 import NIOSSL
+import TestSupport
 import Testing
 
 @testable import Transport
@@ -33,7 +34,7 @@ final class TLSServer: Sendable {
     """
 
   /// - Parameter address: where to listen; a free port if its port is 0.
-  init(_ scratch: Scratch, at address: HostPort = loopback) async throws {
+  init(_ scratch: ScratchDirectory, at address: HostPort = loopback) async throws {
     let files = (scratch.file("tls.crt"), scratch.file("tls.key"))
     if !FileManager.default.fileExists(atPath: files.0) {
       let made = try run(

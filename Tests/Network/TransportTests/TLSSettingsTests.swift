@@ -2,6 +2,7 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Certificates
@@ -159,7 +160,7 @@ private func tlsClient(
     "the cluster API asks openssl for a client certificate and accepts one with any kind of key",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func openSSLClient() async throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let keys = Recorder<[UInt8]?>()
     let (listener, address) = try await tlsServer(
       TLSSettings.clusterAPI(identity: node.get()), keys: keys, Recorder())
@@ -193,7 +194,7 @@ private func tlsClient(
     "in a resumed session the server sees the key that the first session proved",
     .enabled(if: hasOpenSSL, "needs openssl"))
   func resumption() async throws {
-    let scratch = try Scratch()
+    let scratch = try ScratchDirectory()
     let keys = Recorder<[UInt8]?>()
     let tls = try TLSSettings.server(identity: node.get(), clientCertificates: .required)
     let (listener, address) = try await tlsServer(tls, keys: keys, Recorder())

@@ -1,25 +1,17 @@
 import Foundation
 import Membership
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Hooks
 @testable import NodeFiles
 @testable import Platform
 
-/// A temporary data dir with helpers to create files in it.
-struct ScratchDataDirectory {
-  let directory: DataDirectory
-  private let files = FileManager.default
-
-  init() throws {
-    directory = DataDirectory(NSTemporaryDirectory() + "muster-hooks-\(UUID().uuidString)")
-    try files.createDirectory(
-      atPath: directory.path, withIntermediateDirectories: true,
-      attributes: [.posixPermissions: 0o700])
-  }
-
-  func remove() { try? files.removeItem(atPath: directory.path) }
+/// A scratch directory as a data directory with hooks.
+extension ScratchDirectory {
+  var directory: DataDirectory { DataDirectory(path) }
+  private var files: FileManager { .default }
 
   func createDirectory(_ path: String, mode: Int = 0o700) throws {
     try files.createDirectory(
@@ -69,8 +61,7 @@ struct HookProcessTests {
 
   @Test("It gets its input and environment; the exit code and both output streams are returned")
   func plain() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run(
       "cat; echo $MUSTER_HOOK; pwd; echo wrong >&2; exit 7", input: "{\"a\":1}\n")
     #expect(outcome.end == .exit(7))
@@ -79,16 +70,14 @@ struct HookProcessTests {
 
   @Test("It can ignore even a large input, and can end by a signal")
   func unread() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run("kill -9 $$", input: String(repeating: "x", count: 4 << 20))
     #expect(outcome.end == .signal(9))
   }
 
   @Test("It inherits none of the agent's descriptors, and no signal is blocked or ignored")
   func clean() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     signal(SIGPIPE, SIG_IGN)
     let outcome = try await scratch.run(
       "ls /proc/self/fd | tr '\\n' ' '; grep -E 'SigBlk|SigIgn' /proc/self/status")
@@ -102,8 +91,7 @@ struct HookProcessTests {
 
   @Test("After the time limit it is killed with its children, even if it ignores SIGTERM")
   func timeout() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run(
       "trap '' TERM; sleep 600 & echo $!; wait; sleep 600", limit: .seconds(3))
     #expect(outcome.end == .timedOut)
@@ -125,8 +113,7 @@ struct HookProcessTests {
 
   @Test("A background child that keeps the output open delays nothing, and continues to run")
   func background() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run("sleep 600 & echo $!")
     #expect(outcome.end == .exit(0))
     let child = try #require(Int32(text(outcome).split(separator: "\n").first ?? ""))
@@ -135,8 +122,7 @@ struct HookProcessTests {
 
   @Test("Only the last 64 KiB of its output are kept")
   func megabytes() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run(
       "head -c 20000000 /dev/zero | tr '\\0' x; echo; echo last words")
     #expect(outcome.end == .exit(0))
@@ -148,8 +134,7 @@ struct HookProcessTests {
 
   @Test("The time limit also ends a hook that never stops printing")
   func endless() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let outcome = try await scratch.run("exec yes", limit: .seconds(2))
     #expect(outcome.end == .timedOut)
     #expect(outcome.output.count == HookProcess.outputLimit)
@@ -157,8 +142,7 @@ struct HookProcessTests {
 
   @Test("A program that is open for writing is waited for, but not for ever")
   func beingWritten() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     try scratch.addHook("run", "true")
     let hook = HookProcess(
       program: scratch.directory.hooks + "/run", environment: [], input: [], limit: .seconds(120))
@@ -173,8 +157,7 @@ struct HookProcessTests {
 
   @Test("A stopping agent ends it; a missing file and a file that is no program differ")
   func otherEnds() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     #expect(try await scratch.run("sleep 600", mustStop: { true }).end == .stopped)
     try scratch.write("no first line", "hooks.d/text", mode: 0o700)
     func end(_ name: String) async -> HookProcess.Termination {
@@ -193,8 +176,7 @@ struct HookProcessTests {
 
   @Test("A hook that outlived its agent is identified by its start time and killed with its group")
   func orphan() async throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let child = Mutex<HookChild?>(nil)
     async let outcome = scratch.run(
       "sleep 600", limit: .seconds(1100), began: { pid in child.withLock { $0 = HookChild(pid) } })
@@ -218,8 +200,7 @@ struct HookProcessTests {
 struct HookDirectoryTests {
   @Test("Programs run in the order of their names; disabled and hidden files do not run")
   func order() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     for name in ["9-z", "10-b", "B", "a.sh", ".hidden", "copy~"] { try scratch.addHook(name, "") }
     try scratch.addHook("README", "", mode: 0o600)
     try scratch.createDirectory("hooks.d/folder")
@@ -236,8 +217,7 @@ struct HookDirectoryTests {
   @Test(
     "A program, the target of a link or the directory is refused if other users can write to it")
   func writable() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     try scratch.addHook("1-group", "", mode: 0o770)
     try scratch.addHook("2-all", "", mode: 0o702)
     try scratch.write("#!/bin/sh\n", "elsewhere", mode: 0o722)
@@ -253,8 +233,7 @@ struct HookDirectoryTests {
 
   @Test("A program of another user is refused", .enabled(if: getuid() == 0, "needs root"))
   func foreign() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     try scratch.addHook("1-theirs", "")
     chown(scratch.directory.hooks + "/1-theirs", 65534, 65534)
     let programs = HookDirectory(scratch.directory).programs
@@ -263,8 +242,7 @@ struct HookDirectoryTests {
 
   @Test("Without the directory there are no hooks, and a link in its place is refused")
   func links() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     #expect(HookDirectory(scratch.directory).programs.isEmpty)
     #expect(HookDirectory(scratch.directory).refusal == nil)
     try scratch.createDirectory("other")
@@ -282,8 +260,7 @@ struct HookLedgerTests {
 
   @Test("It is saved and loaded unchanged, and a damaged file is an error")
   func kept() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     try scratch.createDirectory("hooks.d")
     var ledger = HookLedger(cluster: "a", handled: 7)
     ledger.add(trigger(.left, "b", 5))
@@ -296,8 +273,7 @@ struct HookLedgerTests {
 
   @Test("No change of the node replaces or skips a ledger that cannot be read")
   func unreadable() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     let directory = scratch.directory
     try scratch.createDirectory("hooks.d")
     try scratch.write("{", "hooks.json")
@@ -308,8 +284,7 @@ struct HookLedgerTests {
 
   @Test("It starts anew in a new cluster, but keeps the triggers about this node")
   func entered() throws {
-    let scratch = try ScratchDataDirectory()
-    defer { scratch.remove() }
+    let scratch = try ScratchDirectory()
     // Without hooks there is no file.
     try HookLedger.startCluster("a", after: 0, scratch.directory)
     #expect(try HookLedger.load(scratch.directory) == nil)

@@ -1,6 +1,7 @@
 import Basics
 import Foundation
 import Membership
+import TestSupport
 import Testing
 
 @testable import AgentAPI
@@ -10,15 +11,15 @@ import Testing
 
 @Suite("The files for joining nodes")
 struct JoinBundleTests {
-  private func scratchWithBundle(_ files: [String: String]) throws -> ScratchDataDirectory {
-    let scratch = try ScratchDataDirectory()
+  private func scratchWithBundle(_ files: [String: String]) throws -> ScratchDirectory {
+    let scratch = try ScratchDirectory()
     for (path, text) in files { try scratch.write(text, "bundle/control-plane/" + path) }
     return scratch
   }
 
   /// Returns why the bundle is refused; nil if it is accepted.
   private func refusal(
-    _ scratch: ScratchDataDirectory, reading: (String) throws -> Void = { _ in }
+    _ scratch: ScratchDirectory, reading: (String) throws -> Void = { _ in }
   ) -> String? {
     do {
       _ = try JoinBundle(for: .controlPlane, scratch.directory) { try? reading($0) }
@@ -28,7 +29,7 @@ struct JoinBundleTests {
     }
   }
 
-  private func received(_ scratch: ScratchDataDirectory, _ path: String) throws -> String? {
+  private func received(_ scratch: ScratchDirectory, _ path: String) throws -> String? {
     try scratch.directory.read(scratch.directory.received + "/" + path).map {
       String(decoding: $0, as: UTF8.self)
     }
@@ -37,7 +38,6 @@ struct JoinBundleTests {
   @Test("Files and directories arrive unchanged, and replace those of an earlier join")
   func roundTrip() throws {
     let scratch = try scratchWithBundle(["pki/ca.crt": "certificate", "token": "secret\0\u{ff}"])
-    defer { scratch.remove() }
     let bundle = try JoinBundle(for: .controlPlane, scratch.directory)
     #expect(bundle.files.map(\.path) == ["pki/ca.crt", "token"])
     #expect(try JoinBundle(for: .worker, scratch.directory).isEmpty)
@@ -81,7 +81,6 @@ struct JoinBundleTests {
   func limit() throws {
     let half = String(repeating: "x", count: JoinBundle.maximumSize / 2)
     let scratch = try scratchWithBundle(["a": half, "b": half])
-    defer { scratch.remove() }
     #expect(refusal(scratch) == nil)
     try scratch.write("x", "bundle/control-plane/c")
     #expect(refusal(scratch)?.contains("control-plane/c") == true)
@@ -91,7 +90,6 @@ struct JoinBundleTests {
   @Test("Symbolic links are refused by name: to a file, to a directory, and for the whole bundle")
   func links() throws {
     let scratch = try scratchWithBundle(["a": ""])
-    defer { scratch.remove() }
     try scratch.write("elsewhere", "secret")
     try scratch.link("bundle/control-plane/ca.key", to: scratch.directory.path + "/secret")
     #expect(refusal(scratch)?.contains("ca.key") == true)
@@ -110,7 +108,6 @@ struct JoinBundleTests {
     arguments: [0o000, 0o200, 0o640, 0o604, 0o620])
   func modes(_ mode: Int) throws {
     let scratch = try scratchWithBundle(["ca.key": ""])
-    defer { scratch.remove() }
     try scratch.chmod("bundle/control-plane/ca.key", mode)
     #expect(refusal(scratch)?.contains("ca.key") == true)
   }
@@ -118,7 +115,6 @@ struct JoinBundleTests {
   @Test("Files of other types, such as pipes, are refused without being opened")
   func pipes() throws {
     let scratch = try scratchWithBundle(["a": ""])
-    defer { scratch.remove() }
     #expect(mkfifo(scratch.directory.bundle + "/control-plane/pipe", 0o600) == 0)
     #expect(
       refusal(scratch)?.contains("pipe, which joiners are to be given, is not a plain") == true)
@@ -131,7 +127,6 @@ struct JoinBundleTests {
   @Test("A bundle that changes while it is read is refused", arguments: ConcurrentChange.allCases)
   func changing(_ change: ConcurrentChange) throws {
     let scratch = try scratchWithBundle(["a": "one", "b": "two"])
-    defer { scratch.remove() }
     let path = scratch.directory.bundle + "/control-plane/"
     let refusal = refusal(scratch) { file in
       guard file == "b" else { return }

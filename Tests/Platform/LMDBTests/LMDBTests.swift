@@ -1,19 +1,8 @@
 import Foundation
 import LMDB
 import Raft
+import TestSupport
 import Testing
-
-/// A directory that is deleted after the test.
-final class TemporaryDirectory: Sendable {
-  let path: String
-
-  init() throws {
-    path = NSTemporaryDirectory() + "/lmdb-tests-" + UUID().uuidString
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
-}
 
 private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
 private struct Abort: Error {}
@@ -22,10 +11,10 @@ private struct Abort: Error {}
   let environment: Environment
   let table: Table
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
   init() throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     environment = try Environment(directory: directory.path)
     table = try environment.table("things", create: true)
   }
@@ -163,9 +152,9 @@ private struct Abort: Error {}
 }
 
 @Suite struct EnvironmentTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
-  init() throws { directory = try TemporaryDirectory() }
+  init() throws { directory = try ScratchDirectory() }
 
   @Test("A process can open a directory only once, and again after closing it")
   func once() throws {
@@ -217,7 +206,7 @@ private struct Abort: Error {}
     let environment = try Environment(directory: directory.path, options: .init(mapSize: 1 << 52))
     #expect(environment.mapSize < 1 << 52)
     #expect(try environment.info().mapSize == environment.mapSize)
-    let other = try TemporaryDirectory()
+    let other = try ScratchDirectory()
     let error = #expect(throws: LMDBError.self) {
       _ = try Environment(
         directory: other.path,

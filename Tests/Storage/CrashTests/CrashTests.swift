@@ -1,12 +1,13 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Kills a process under load, or cuts its power, again and again.
 ///
-/// `CRASH_KILLS` (100) and `CRASH_POWER_LOSSES` (30) set how often, `CRASH_SEED` (1) the first
-/// seed. Failures name their seed.
+/// `CRASH_KILLS` and `CRASH_POWER_LOSSES` set how often, and `CRASH_SEED` sets the first seed.
+/// Failures name their seed.
 @Suite struct CrashTests {
   private static func number(_ name: String, _ standard: Int) -> Int {
     ProcessInfo.processInfo.environment[name].flatMap { Int($0) } ?? standard
@@ -21,14 +22,14 @@ import Testing
     (0..<(crashes + perLog - 1) / perLog).map { seed &+ UInt64($0) }
   }
 
-  static let kills = number("CRASH_KILLS", 100)
-  static let powerLosses = number("CRASH_POWER_LOSSES", 30)
+  static let kills = number("CRASH_KILLS", Search.size(short: 10, full: 100))
+  static let powerLosses = number("CRASH_POWER_LOSSES", Search.size(short: 10, full: 30))
 
   @Test(
     "After kill -9 no acknowledged entry or vote is lost, and the chain of hashes is whole",
     arguments: seeds(kills))
   func killed(seed: UInt64) throws {
-    let directory = try TestDirectory.withLog()
+    let directory = try ScratchDirectory.withLog()
     var random = SplitMix64(seed: seed)
     var survivor = try RecoveredLog.opened(directory.log)
     for round in 0..<min(Self.perLog, Self.kills) {
@@ -47,7 +48,7 @@ import Testing
     "After a power failure no acknowledged write is lost, whatever the disk did to the others",
     .enabled(if: DiskShim.library != nil, "no C compiler (cc) here"), arguments: seeds(powerLosses))
   func powerLoss(seed: UInt64) throws {
-    let directory = try TestDirectory.withLog()
+    let directory = try ScratchDirectory.withLog()
     let trace = directory.path + "/trace"
     var random = SplitMix64(seed: seed)
     for round in 0..<min(Self.perLog, Self.powerLosses) {

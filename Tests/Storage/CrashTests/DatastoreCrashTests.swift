@@ -1,5 +1,6 @@
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Kills a process that writes the datastore's files, or cuts its power.
@@ -27,10 +28,10 @@ import Testing
     }
   }
 
-  private let directory: TestDirectory
+  private let directory: ScratchDirectory
 
   init() throws {
-    directory = try TestDirectory()
+    directory = try ScratchDirectory()
     try FileManager.default.createDirectory(
       atPath: directory.log, withIntermediateDirectories: false)
   }

@@ -1,5 +1,6 @@
 import EventLog
 import Foundation
+import TestSupport
 import Testing
 
 /// Disk errors that happen once, for a while or for good.
@@ -7,7 +8,7 @@ import Testing
 struct DiskFaultTests {
   /// Runs thirty writes on a failing disk, and checks the log that remains.
   private func run(failing failure: String) throws -> (code: Int32, report: LoadReport) {
-    let directory = try TestDirectory.withLog()
+    let directory = try ScratchDirectory.withLog()
     let before = try RecoveredLog.opened(directory.log)
     let load = try LoadProcess(
       directory, seed: 7, writes: 30, disk: try DiskShim.environment(directory, failure: failure))

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// A library that records or fails a program's disk requests. It is built from C and preloaded.
@@ -20,7 +21,7 @@ enum DiskShim {
   /// Returns the environment of a process whose disk requests are recorded or fail.
   /// - Parameter failure: kind (w, s or a), first, count and errno, as `Shim/disk.c` describes.
   static func environment(
-    _ directory: TestDirectory, trace: String? = nil, failure: String? = nil
+    _ directory: ScratchDirectory, trace: String? = nil, failure: String? = nil
   ) throws -> [String: String] {
     var variables = ["LD_PRELOAD": try #require(library), "DISK_FOLDER": directory.log]
     variables["DISK_TRACE"] = trace

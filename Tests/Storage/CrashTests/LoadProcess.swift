@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// A running `log-load` or `datastore-load` process that writes one log.
@@ -21,14 +22,14 @@ final class LoadProcess {
   ///   - disk: the variables that put a shim between the process and its disk
   ///     (`DiskShim.environment`).
   convenience init(
-    _ directory: TestDirectory, seed: UInt64, writes: Int = 0, disk: [String: String] = [:]
+    _ directory: ScratchDirectory, seed: UInt64, writes: Int = 0, disk: [String: String] = [:]
   ) throws {
     try self.init(
       directory, program: "log-load", arguments: ["\(seed)", "\(writes)"], disk: disk)
   }
 
   init(
-    _ directory: TestDirectory, program: String, arguments: [String], disk: [String: String]
+    _ directory: ScratchDirectory, program: String, arguments: [String], disk: [String: String]
   ) throws {
     outputFile = directory.path + "/output"
     try Data().write(to: URL(fileURLWithPath: outputFile))

@@ -1,6 +1,7 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Tools read a log in their own process while the agent writes it.
@@ -8,7 +9,7 @@ import Testing
   @Test(
     "A reader sees one unchanging chain, while the file grows and when the writer is killed")
   func besideWriter() throws {
-    let directory = try TestDirectory.withLog()
+    let directory = try ScratchDirectory.withLog()
     var random = SplitMix64(seed: 7)
     /// The hash at each commit index that was read.
     var known: [UInt64: ChainHash] = [:]

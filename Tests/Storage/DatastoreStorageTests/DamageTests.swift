@@ -2,15 +2,16 @@ import Datastore
 import DatastoreStorage
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Damaged and missing files of a node's datastore.
 @Suite struct DamageTests {
   /// A stopped node's datastore.
-  private let directory: TemporaryDirectory
+  private let directory: ScratchDirectory
 
   init() throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     let log = try RequestLog(directory: directory.path, fileSize: 64 << 10)
     let directories = try RecordDirectories(in: directory.path)
     let records = try RecordStore(directory: directories.current)

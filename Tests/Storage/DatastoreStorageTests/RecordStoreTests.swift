@@ -1,15 +1,16 @@
 import Datastore
 import DatastoreStorage
+import TestSupport
 import Testing
 
 @Suite struct RecordStoreTests {
   var records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
   init() throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     records = try RecordStore(directory: directory.path)
     store = try Store(disk: records)
   }
@@ -193,7 +194,7 @@ import Testing
   mutating func copied(cacheLimit: Int) throws {
     for key in Self.longKeys { try put(key, [1]) }
     try flush()
-    let other = try TemporaryDirectory()
+    let other = try ScratchDirectory()
     try records.copy(to: other.path, cachingUpTo: cacheLimit)
     try put([9])
     try flush()

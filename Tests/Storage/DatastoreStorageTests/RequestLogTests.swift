@@ -1,16 +1,17 @@
 import DatastoreStorage
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 @Suite struct RequestLogTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
   /// Small files, so that tests have many.
   private let fileSize = 256 << 10
   /// Each batch begins at a multiple of this.
   private let block = 4096
 
-  init() throws { directory = try TemporaryDirectory() }
+  init() throws { directory = try ScratchDirectory() }
 
   private func open() throws -> RequestLog {
     try RequestLog(directory: directory.path, fileSize: fileSize)

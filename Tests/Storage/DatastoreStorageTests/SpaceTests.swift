@@ -3,6 +3,7 @@ import Datastore
 import Foundation
 import LMDB
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import DatastoreNode
@@ -14,10 +15,10 @@ import Testing
   let records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
   init() throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     directories = try RecordDirectories(in: directory.path)
     records = try RecordStore(directory: directories.current)
     store = try Store(disk: records)

@@ -5,6 +5,7 @@ import DatastoreStorage
 import Foundation
 import Raft
 import Replication
+import TestSupport
 import Testing
 
 @Suite("A datastore read from its files")
@@ -64,8 +65,8 @@ struct StoredDatastoreTests {
 
   @Test("has all that the node had, and a new cluster goes on with it at a later revision")
   func survives() throws {
-    let old = try TemporaryDirectory()
-    let new = try TemporaryDirectory()
+    let old = try ScratchDirectory()
+    let new = try ScratchDirectory()
     var voter = try Voter(in: old.path)
     try voter.put("a")
     try voter.flush()
@@ -129,7 +130,7 @@ struct StoredDatastoreTests {
 
   @Test("loses nothing by one damaged byte of its log, and by more only what follows")
   func damagedLog() throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     let all = try fill(directory.path)
     let url = URL(filePath: directory.path + "/log-1")
     let log = try Data(contentsOf: url).prefix(16 * 4096)
@@ -153,7 +154,7 @@ struct StoredDatastoreTests {
 
   @Test("loses at most one object by a damaged byte of its records, and names it")
   func damagedRecords() throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     let all = try fill(directory.path)
     let url = URL(filePath: directory.path + "/records-1/data.mdb")
     let records = try Data(contentsOf: url)
@@ -172,7 +173,7 @@ struct StoredDatastoreTests {
 
   @Test("loses at most one object by a damaged byte of a page's structure, and names it")
   func damagedPages() throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     var voter = try Voter(in: directory.path)
     // Both tables get a branch page, and free pages have older rows.
     for number in 0..<24 {
@@ -206,7 +207,7 @@ struct StoredDatastoreTests {
 
   @Test("refuses clients if a new cluster begins without objects")
   func awaitsCopy() throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     try StoredDatastore.create(
       in: directory.path + "/new", for: 9, founding: 2, from: nil, after: 40)
     var store = try StoredDatastore(directory: directory.path + "/new").store

@@ -2,18 +2,9 @@ import Datastore
 import DatastoreStorage
 import Foundation
 import Raft
+import TestSupport
 
-/// A directory that is deleted after the test.
-final class TemporaryDirectory: Sendable {
-  let path: String
-
-  init() throws {
-    path = NSTemporaryDirectory() + "/datastore-tests-" + UUID().uuidString
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
-
+extension ScratchDirectory {
   /// The log's files, oldest first.
   var logFiles: [String] {
     get throws {

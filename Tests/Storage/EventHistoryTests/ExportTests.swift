@@ -7,6 +7,7 @@ import Foundation
 import Membership
 import PlainText
 import Raft
+import TestSupport
 import Testing
 
 @Suite struct ExportTests {
@@ -176,7 +177,7 @@ import Testing
   @Test("One changed, lost or added byte loses no event")
   func oneByte() throws {
     let bytes = try HistoryBuilder.sample().history.bytes()
-    for offset in stride(from: 0, to: bytes.count, by: 199) {
+    for offset in stride(from: 0, to: bytes.count, by: Search.size(short: 997, full: 199)) {
       for kind in 0..<3 {
         var changed = bytes
         switch kind {

@@ -7,6 +7,7 @@ import Foundation
 import Membership
 import Raft
 import Schema
+import TestSupport
 import Testing
 
 @Suite("Stored states")
@@ -138,13 +139,13 @@ struct StoredStatesTests {
       let file = URL(filePath: path).appending(path: "data.mdb")
       let sound = try Data(contentsOf: file)
       var right = 0
-      for index in [2_000, 4_000, 8_000] as [UInt64] {
+      for index: UInt64 in Search.size(short: [4_000], full: [2_000, 4_000, 8_000]) {
         // The key's size is stored before it.
         let key = Data([8, 0]) + withUnsafeBytes(of: index.bigEndian) { Data($0) }
         var from = sound.startIndex
         while let found = sound.range(of: key, in: from..<sound.endIndex) {
           from = found.upperBound
-          for (byte, bit) in [(8, 0), (8, 3), (9, 4), (3, 1)] {
+          for (byte, bit) in Search.size(short: [(8, 3)], full: [(8, 0), (8, 3), (9, 4), (3, 1)]) {
             var data = sound
             data[found.lowerBound + byte] ^= UInt8(1 << bit)
             try data.write(to: file)
@@ -162,7 +163,7 @@ struct StoredStatesTests {
           }
         }
       }
-      #expect(right > 100)
+      #expect(right > Search.size(short: 5, full: 100))
     }
   }
 

@@ -7,6 +7,7 @@ import Foundation
 import Membership
 import Raft
 import Schema
+import TestSupport
 import Testing
 
 /// Entries in memory.
@@ -256,8 +257,5 @@ enum GoldenFile {
 
 /// Runs `body` with a temporary directory.
 func withTemporaryDirectory<R>(_ body: (URL) throws -> R) throws -> R {
-  let directory = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
-  try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
-  defer { try? FileManager.default.removeItem(at: directory) }
-  return try body(directory)
+  try withExtendedLifetime(try ScratchDirectory()) { try body(URL(filePath: $0.path)) }
 }

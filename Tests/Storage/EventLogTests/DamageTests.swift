@@ -1,13 +1,14 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Damaged, missing, replaced and rolled-back files.
 @Suite struct DamageTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
-  init() throws { directory = try TemporaryDirectory() }
+  init() throws { directory = try ScratchDirectory() }
 
   private func closedLog(_ count: Index = 100) async throws {
     let log = try newLog(directory)
@@ -305,7 +306,7 @@ import Testing
   @Test("A log that ends before the vote file's commit index has lost entries")
   func shortened() async throws {
     try await closedLog(100)
-    let other = try TemporaryDirectory()
+    let other = try ScratchDirectory()
     let longer = try newLog(other)
     let state = HardState(term: 1, vote: 3, commit: 120)
     _ = await longer.write(entries(1...120), hardState: state)

@@ -1,6 +1,7 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 @Suite("Encoding of entries")
@@ -74,7 +75,7 @@ struct EntryLayoutTests {
   func either() async throws {
     var hashes: [[ChainHash?]] = []
     for layout in EntryLayout.allCases {
-      let directory = try TemporaryDirectory()
+      let directory = try ScratchDirectory()
       let own = LogIdentity(cluster: 1, node: 2, layout: layout)
       try EventLog.create(directory: directory.log, identity: own)
       var log = try EventLog.open(directory: directory.log, mode: .readWrite)
@@ -96,7 +97,7 @@ struct EntryLayoutTests {
 
   @Test("Reading can start at any index, and verifies from the last whole hash before it")
   func anywhere() async throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     let log = try newLog(directory)
     let all = entries(1...100)
     _ = await log.write(all, hardState: HardState(term: 1, vote: 0, commit: 100))

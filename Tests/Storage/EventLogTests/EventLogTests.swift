@@ -2,17 +2,18 @@ import EventLog
 import Foundation
 import LMDB
 import Raft
+import TestSupport
 import Testing
 
 @Suite struct EventLogTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
-  init() throws { directory = try TemporaryDirectory() }
+  init() throws { directory = try ScratchDirectory() }
 
   /// Compares random appends, cuts, commits and new terms with an array that does the same.
   @Test(
     "A log behaves like an array whose uncommitted tail may change, also after reopening",
-    arguments: [1, 2, 3, 4] as [UInt64])
+    arguments: 1...Search.size(short: UInt64(1), full: 4))
   func model(seed: UInt64) async throws {
     var random = SplitMix64(seed: seed)
     var log = try newLog(directory)

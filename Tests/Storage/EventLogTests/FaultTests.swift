@@ -2,13 +2,14 @@ import EventLog
 import Foundation
 import Raft
 import Synchronization
+import TestSupport
 import Testing
 
 /// Failing disks and dying processes.
 @Suite struct FaultTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
-  init() throws { directory = try TemporaryDirectory() }
+  init() throws { directory = try ScratchDirectory() }
 
   @Test("After a full map all writes fail until resume, and nothing is lost")
   func mapFull() async throws {

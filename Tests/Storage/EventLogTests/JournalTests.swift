@@ -1,16 +1,17 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 import Testing
 
 /// Recovery from the journal after a crash. The log has three entries in LMDB and three batches of
 /// two entries in its journal.
 @Suite struct JournalTests {
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
   private let all = entries(1...9)
 
   init() async throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     let log = try newLog(directory)
     let state = HardState(term: 1, vote: 1, commit: 2)
     _ = await log.write(entries(1...3), hardState: state, facts: ["name": [1]])

@@ -1,18 +1,10 @@
 import EventLog
 import Foundation
 import Raft
+import TestSupport
 
-/// A directory for a log, which is deleted after the test.
-final class TemporaryDirectory: Sendable {
-  let path: String
-  var log: String { path + "/log" }
-
-  init() throws {
-    path = NSTemporaryDirectory() + "/eventlog-tests-" + UUID().uuidString
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
+extension ScratchDirectory {
+  var log: String { file("log") }
 }
 
 let identity = LogIdentity(cluster: 0xC1, node: 0xA1)
@@ -59,7 +51,7 @@ func entries(_ range: ClosedRange<Index>, term: Term = 1, size: Int = 20) -> [En
   }
 }
 
-func newLog(_ directory: TemporaryDirectory, mapSize: Int = 16 << 30) throws -> EventLog {
+func newLog(_ directory: ScratchDirectory, mapSize: Int = 16 << 30) throws -> EventLog {
   try EventLog.create(directory: directory.log, identity: identity)
   return try EventLog.open(directory: directory.log, mode: .readWrite, mapSize: mapSize)
 }

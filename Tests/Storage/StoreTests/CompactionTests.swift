@@ -1,5 +1,6 @@
 import Datastore
 import DatastoreStorage
+import TestSupport
 import Testing
 
 /// What stays readable after a compaction, both before and after the disk removed old records.
@@ -7,11 +8,11 @@ import Testing
   let records: RecordStore
   var store: Store
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
   /// Revisions: 2 a=1, 3 b=1, 4 c=1, 5 a=2, 6 b deleted, 7 a=3, 8 c deleted, 9 b=2.
   init() throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     records = try RecordStore(directory: directory.path)
     store = try Store(disk: records)
     let changes: [Datastore.Operation] = [

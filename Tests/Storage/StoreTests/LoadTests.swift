@@ -1,5 +1,6 @@
 import Datastore
 import DatastoreStorage
+import TestSupport
 import Testing
 
 /// A store that becomes a copy of another one.
@@ -130,7 +131,7 @@ import Testing
 
   @Test("A copy replaces what the disk has, also if a flush was under way when it began")
   func disk() throws {
-    let directory = try TemporaryDirectory()
+    let directory = try ScratchDirectory()
     let source = try Self.source()
     let parts = try Self.parts(of: source, replacing: true)
     do {

@@ -1,6 +1,7 @@
 import Datastore
 import DatastoreStorage
 import Raft
+import TestSupport
 import Testing
 
 /// A store with its files beside the model, and all requests so far.
@@ -14,10 +15,10 @@ private struct ModelRun {
   var smaller: CompactedRecords?
   var shrinks = 0
   /// Last, so that it is deleted after LMDB has closed it: another test may get its inode.
-  let directory: TemporaryDirectory
+  let directory: ScratchDirectory
 
   init(seed: UInt64) throws {
-    directory = try TemporaryDirectory()
+    directory = try ScratchDirectory()
     generator = RequestGenerator(random: SplitMix64(seed: seed))
     records = try RecordStore(directory: try RecordDirectories(in: directory.path).current)
     store = try Store(disk: records)

@@ -2,18 +2,6 @@ import Datastore
 import Foundation
 import Testing
 
-/// A directory that is deleted after the test.
-final class TemporaryDirectory: Sendable {
-  let path: String
-
-  init() throws {
-    path = NSTemporaryDirectory() + "/store-tests-" + UUID().uuidString
-    try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-  }
-
-  deinit { try? FileManager.default.removeItem(atPath: path) }
-}
-
 func key(_ text: String) -> Key { Array(text.utf8) }
 
 extension KeyRange {

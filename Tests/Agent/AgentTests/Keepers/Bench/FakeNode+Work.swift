@@ -16,7 +16,7 @@ import Testing
 extension FakeNode {
   func addWork(for feature: String) throws {
     switch feature {
-    case "Networking": try addNetwork()
+    case "PodNetworkFeature": try addNetwork()
     case "Software": try addImages()
     case "Storage": try addVolumes()
     case "ObjectHistory":
