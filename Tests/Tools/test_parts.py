@@ -50,7 +50,7 @@ class TableTests(unittest.TestCase):
         self.assertEqual(text.split(), ["default", "waiting", "-", "-", "0", "etcd"])
         self.assertEqual(parts.parse(text), [Part("etcd")])
 
-    def test_the_default_tier_ends_with_two_scenes(self):
+    def test_the_default_tier_ends_with_two_end_to_end_tests(self):
         last = [part.name for part in TABLE if (part.tier, part.lane) == ("default", "alone")]
         self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application", "test_ingress_laws"])
 
@@ -100,7 +100,7 @@ class ChangeTests(unittest.TestCase):
         self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", UNDO))
         self.assertFalse(touches("Sources/Agent/Agent/Daemon.swift", "simulation"))
 
-    def test_a_file_of_scenes_touches_only_its_own(self):
+    def test_a_file_of_end_to_end_tests_touches_only_its_own(self):
         self.assertEqual([touches(UNDO.partition("::")[0], part) for part in (UNDO, PAST)], [True, False])
         self.assertTrue(touches(UNDO.partition("::")[0], "Tests/EndToEnd/data"))
 
@@ -122,7 +122,7 @@ class ChangeTests(unittest.TestCase):
         self.passes().add("simulation", [])
         self.assertFalse(self.passes().has("simulation", []))
 
-    def test_a_scene_has_passed_for_a_package_whatever_the_sources_are(self):
+    def test_an_end_to_end_test_has_passed_for_a_package_whatever_the_sources_are(self):
         def passes():
             return Passes(Path("passed"), build_start=2, package=Path("muster.deb"))
 

@@ -20,7 +20,7 @@ from parts import Part  # noqa: E402
 from runs import Run  # noqa: E402
 
 TABLE = parts.parse(parts.TABLE.read_text())
-SCENE = "Tests/EndToEnd/data/test_undo.py::test_undo"
+END_TO_END_TEST = "Tests/EndToEnd/data/test_undo.py::test_undo"
 FAILS_ONCE = "[ -e tried ] || { touch tried; echo unlucky; exit 1; }"
 
 
@@ -33,21 +33,21 @@ class RunTests(unittest.TestCase):
         run.work(Part(name))
         return run
 
-    def test_a_scene_gets_a_second_try_and_its_first_is_reported(self):
-        run = self.play(SCENE, FAILS_ONCE)
+    def test_an_end_to_end_test_gets_a_second_try_and_its_first_is_reported(self):
+        run = self.play(END_TO_END_TEST, FAILS_ONCE)
         run.require_success()
         with contextlib.redirect_stdout(io.StringIO()) as printed:
             run.report(seconds=1)
-        self.assertIn(f"{SCENE} failed at its first try:\nunlucky", printed.getvalue())
+        self.assertIn(f"{END_TO_END_TEST} failed at its first try:\nunlucky", printed.getvalue())
 
-    def test_a_scene_gets_no_third_try_and_a_suite_no_second(self):
-        self.assertRaises(ValueError, self.play(SCENE, "echo >>tries; false").require_success)
+    def test_an_end_to_end_test_gets_no_third_try_and_a_suite_no_second(self):
+        self.assertRaises(ValueError, self.play(END_TO_END_TEST, "echo >>tries; false").require_success)
         self.assertEqual(Path("tries").read_text(), "\n\n")
         self.assertRaises(ValueError, self.play("unit", FAILS_ONCE).require_success)
 
     def test_a_failure_stands_if_its_second_try_is_stopped(self):
         with mock.patch.object(Run, "_must_stop", lambda _: Path("again").exists()):
-            run = self.play(SCENE, f"{FAILS_ONCE}; touch again; exec sleep 999")
+            run = self.play(END_TO_END_TEST, f"{FAILS_ONCE}; touch again; exec sleep 999")
         self.assertRaises(ValueError, run.require_success)
 
     def test_every_part_of_the_table_is_started_once(self):

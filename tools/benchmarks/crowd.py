@@ -1,4 +1,4 @@
-"""Stand-ins for many workers, on the desk.
+"""Stand-ins for many workers, on the test host.
 
 Each joins with a key of its own, accepts connections at the ports of the kubelet and the agent, sends a heartbeat
 a second, and follows the list of API servers. Some also follow the NetworkPolicies, as an agent does.

@@ -62,7 +62,7 @@ def peers(app: str) -> list[Object]:
 
 
 class API:
-    """A client of a server's Kubernetes API on the desk, with a connection for each thread."""
+    """A client of a server's Kubernetes API on the test host, with a connection for each thread."""
 
     def __init__(self, server: Machine) -> None:
         self.server = server

@@ -1,4 +1,4 @@
-"""The images of applications that the desk offers, and the programs in them."""
+"""The images of applications that the test host offers, and the programs in them."""
 
 import hashlib
 import io

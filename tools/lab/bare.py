@@ -1,4 +1,4 @@
-"""Machines as a new user has them: nothing is installed, and the desk stands in for the internet."""
+"""Machines as a new user has them: nothing is installed, and the test host stands in for the internet."""
 
 import shutil
 import tempfile
@@ -14,7 +14,7 @@ from registry import CERTIFICATE, PUBLIC_HOSTS, add_image
 # The lab's Debian has these only to fill the mirror.
 RUNTIME = "containerd runc containernetworking-plugins"
 DESK_HOME = Machine("desk").folder / "home"
-# The first commands of a user on the desk. Podman keeps its images in that folder.
+# The first commands of a user on the test host. Podman keeps its images in that folder.
 DESK_LOGIN = f"""
     cd '{DESK_HOME}'
     export CONTAINERS_CONF="$PWD/.podman/containers.conf" CONTAINERS_STORAGE_CONF="$PWD/.podman/storage.conf"
@@ -42,13 +42,13 @@ def configure_podman() -> None:
     }
     for name, text in files.items():
         write(folder / name, text + "\n")
-    # Podman leaves files there, too. The desk has mounts of its own.
+    # Podman leaves files there, too. The test host has mounts of its own.
     for place in "/run/containers", "/var/lib/containers", "/etc/cni/net.d":
         machines.desk().shell(f"mkdir -p {place}; mount -t tmpfs podman {place}")
 
 
 def up(names: Sequence[str], package: Path) -> None:
-    """Prepares the desk, and adds the first machines."""
+    """Prepares the test host, and adds the first machines."""
     stock_desk()
     add_busybox()
     add_traefik()
@@ -60,7 +60,7 @@ def up(names: Sequence[str], package: Path) -> None:
 def add(names: Sequence[str], package: Path) -> None:
     """Makes and boots machines that have the package as a file in /root, and an `ip` like Ubuntu's."""
     machines.up(names, package=None, have_own_disks=True)
-    wait_until("the desk's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))
+    wait_until("the test host's HTTPS", lambda: machines.desk().shell("ss --no-header --listening --tcp sport 443"))
     for machine in map(Machine, names):
         machine.shell(FIND_LIBRARIES)
         machine.shell(f"dpkg --purge --force-unsafe-io {RUNTIME}")

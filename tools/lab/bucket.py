@@ -1,4 +1,4 @@
-"""Targets for backups: a real S3 server on the desk, and restic in the mirror."""
+"""Targets for backups: a real S3 server on the test host, and restic in the mirror."""
 
 import atexit
 import hashlib
@@ -29,7 +29,7 @@ def offer_restic() -> None:
 
 
 class Bucket:
-    """rclone serves it from a folder of the desk."""
+    """rclone serves it from a folder of the test host."""
 
     def __init__(self) -> None:
         self.folder = Machine("desk").folder / "s3"

@@ -132,7 +132,7 @@ class Cluster:
         """Waits until muster is healthy, and every Node, API server and pod serves."""
 
         def is_whole() -> bool:
-            # The scenes with the databases of bank.yaml leave them running, and check them themselves.
+            # The tests with the databases of bank.yaml leave them running, and check them themselves.
             selector = "app notin (postgres, sqlite, stand-in)"
             items = objects(asked, f"nodes,pods,endpointslices --all-namespaces -l '{selector}'")
             slices = [item for item in items if item["kind"] == "EndpointSlice"]

@@ -99,7 +99,7 @@ def binaries() -> Path:
 
 
 class Machine:
-    """The machine nK, which has the address 10.0.0.K, the desk or the router."""
+    """The machine nK, which has the address 10.0.0.K, the test host or the router."""
 
     def __init__(self, name: str) -> None:
         if name not in APPLIANCES and not re.fullmatch(r"n[1-9][0-9]?", name):
@@ -309,7 +309,7 @@ def desk() -> Machine:
         # Remembered only now, since until then the process may be in this machine's network.
         words = Path(f"/proc/{process.pid}/cmdline")
         wait_until(
-            f"the desk; see {machine.folder}/console.log",
+            f"the test host; see {machine.folder}/console.log",
             lambda: words.read_text().split("\0")[1:] == [server[1], ""],
             seconds=20,
         )
@@ -364,8 +364,8 @@ def up(
             machine.install()
 
 
-def save_journals(scene: str = "last") -> None:
-    folder = LAB / "journals" / scene
+def save_journals(test: str = "last") -> None:
+    folder = LAB / "journals" / test
     for machine in machines():
         if machine.pid:
             write(folder / f"{machine.name}.log", machine.attempt("journalctl --output short-precise")[1])

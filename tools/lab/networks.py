@@ -102,7 +102,7 @@ class Cloud(Network):
     """A router translates a public address to each machine's own, and the machines have ufw."""
 
     PUBLIC = "203.0.113.0/24"
-    # From which the desk calls the public addresses.
+    # From which the test host calls the public addresses.
     VISITOR = "198.51.100.254"
 
     def public_address(self, machine: Machine) -> str:

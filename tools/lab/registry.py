@@ -19,7 +19,7 @@ import mirror
 from machines import DESK, ENVIRONMENT, LAB, run
 
 IMAGES = LAB / "images"
-# The desk answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
+# The test host answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
 PUBLIC_HOSTS = ["dl.k8s.io", "get.helm.sh", "github.com", "registry-1.docker.io", "registry.k8s.io", mirror.ACME_HOST]
 CERTIFICATE = LAB / "machines/desk/public.crt"
 # The same images, with that certificate and behind a password.

@@ -6,13 +6,13 @@ import re
 import subprocess
 from pathlib import Path
 
-from parts import SCENES
+from parts import END_TO_END
 
 NO_PART = r"(?!)"
 UNIT = r"unit|searches"
 PROGRAM_SUITES = r"Program\w*/.*|package|upgrades/.*"
-ALL_SCENES = f"{SCENES}.*"
-NO_SCENE = f"(?!{SCENES}).*"
+ALL_END_TO_END = f"{END_TO_END}.*"
+NO_END_TO_END = f"(?!{END_TO_END}).*"
 PLAYED_PAGES = (
     r".*::test_(first_application|one_machine|total_loss|board_nfs|certificates|routine_tasks|ingress_providers"
     r"|unattended)"
@@ -27,8 +27,8 @@ RULES = [
     (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
     (r"tools/check-pins", r".*::test_pins"),
     (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
-    (f"tools/lab/|{SCENES}", ALL_SCENES),
-    (r"tools/package", f"{ALL_SCENES}|package"),
+    (f"tools/lab/|{END_TO_END}", ALL_END_TO_END),
+    (r"tools/package", f"{ALL_END_TO_END}|package"),
     (r"tools/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),
     (r"tools/demo", r"demo.*"),
     (r"tools/optimised-tests/", r"simulation"),
@@ -39,7 +39,7 @@ RULES = [
     (r"Tests/Core/MembershipTests/|Tests/Simulation/", f"{UNIT}|simulation"),
     (r"Tests/", UNIT),
     (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_(package|site)_upgrade"),
-    (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_SCENE),
+    (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_END_TO_END),
     (r"Sources/(?!Core/)", r"(?!simulation).*"),
 ]
 # These variables choose other programs or more cases, so a pass holds only for their values.
@@ -50,7 +50,7 @@ VARIABLES = re.compile(
 
 
 def touches(path: str, part: str) -> bool:
-    if re.fullmatch(rf"{SCENES}\w+/test_\w+\.py", path):
+    if re.fullmatch(rf"{END_TO_END}\w+/test_\w+\.py", path):
         return part.startswith(f"{path}::") or path.startswith(part)
     parts = next((parts for beginning, parts in RULES if re.match(beginning, path)), ".*")
     return re.fullmatch(parts, part) is not None
@@ -73,7 +73,7 @@ def changed_files(base: str) -> list[str]:
 class Passes:
     """Remembers a pass by a digest of the part's command and of every file that can touch it.
 
-    If the scenes run a given package, its digest takes the place of their files.
+    If the end-to-end tests run a given package, its digest takes the place of their files.
     """
 
     def __init__(self, folder: Path, build_start: float, package: Path | None = None) -> None:
@@ -93,7 +93,7 @@ class Passes:
             self._mark(part, command).write_text(part + "\n")
 
     def _package(self, part: str) -> str | None:
-        return self.package if part.startswith(SCENES) else None
+        return self.package if part.startswith(END_TO_END) else None
 
     def _inputs(self, part: str) -> dict[str, str]:
         if self._package(part):

@@ -10,7 +10,7 @@ TABLE = Path(__file__).with_name("times")
 TIERS = ["default", "long"]
 # The seconds after which a part of each lane has failed.
 LANES = {"waiting": 1200, "beside": 2700, "alone": 3600}
-SCENES = "Tests/EndToEnd/"
+END_TO_END = "Tests/EndToEnd/"
 TARGET = "ProgramTests"
 # These suites have no row, because the part that is named runs them.
 RUN_BY_SCRIPTS = [
@@ -21,7 +21,7 @@ RUN_BY_SCRIPTS = [
 
 @dataclass(frozen=True)
 class Part:
-    """A script of `run-part`, a suite or test of ProgramTests, or a scene, with what was recorded of it."""
+    """A script of `run-part`, a suite or test of ProgramTests, or an end-to-end test, with what was recorded of it."""
 
     name: str
     tier: str = "default"
@@ -37,7 +37,7 @@ class Part:
 
     @property
     def is_scene(self) -> bool:
-        return self.name.startswith(SCENES)
+        return self.name.startswith(END_TO_END)
 
     @property
     def time_limit(self) -> int:

@@ -1,4 +1,4 @@
-"""The database of the page PostgreSQL outlives its machines. With --reuse, these scenes share one cluster."""
+"""The database of the page PostgreSQL outlives its machines. With --reuse, these tests share one cluster."""
 
 import time
 from collections.abc import Callable, Iterator

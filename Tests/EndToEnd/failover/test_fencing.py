@@ -27,7 +27,7 @@ spec:
           args: [sh, -c, "while :; do echo $ID >>/shared/ledger; /busybox sleep 0.2; done"]
           volumeMounts: [{name: shared, mountPath: /shared}]
 """
-# Asks the desk to cut the power, and waits until it has.
+# Asks the test host to cut the power, and waits until it has.
 HOOK = """#!/bin/sh
 [ ! -e /shared/broken ] || exit 3
 touch "/shared/off-$MUSTER_ABOUT"

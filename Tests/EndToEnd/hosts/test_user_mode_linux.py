@@ -87,7 +87,7 @@ class Board(Machine):
 
 @contextlib.contextmanager
 def boards(*names: str) -> Iterator[list[Board]]:
-    """Boots machines with muster's package, and saves their journals if the scene fails."""
+    """Boots machines with muster's package, and saves their journals if the test fails."""
 
     def start(name: str) -> Board:
         Board(name).boot()

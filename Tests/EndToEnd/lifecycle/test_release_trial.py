@@ -28,7 +28,7 @@ def stand_ins() -> list[str]:
 
 
 def offer_other_pins() -> None:
-    """Adds what the desk of bare machines lacks."""
+    """Adds what the test host of bare machines lacks."""
     mirror.publish("helm", {f"linux-{ARCHITECTURE}/helm": PROGRAMS / "helm"})
     mirror.publish("lego", {"lego": LEGO})
     mirror.add_acme_directory()

@@ -1,4 +1,4 @@
-"""The databases of bank.yaml, with backups to the desk's bucket."""
+"""The databases of bank.yaml, with backups to the test host's bucket."""
 
 from bucket import BUCKET, SET
 from cluster import Cluster

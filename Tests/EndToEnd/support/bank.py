@@ -50,7 +50,7 @@ def add_bank_image() -> None:
 
 
 def deploy(server: Machine) -> None:
-    """Starts the databases on other machines than the server, since scenes harm those."""
+    """Starts the databases on other machines than the server, since tests harm those."""
     add_bank_image()
     server.shell(f"muster kubectl cordon {server.name}")
     server.shell("muster kubectl apply -f -", stdin=MANIFEST.read_text())

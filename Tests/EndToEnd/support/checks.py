@@ -1,4 +1,4 @@
-"""How a scene says what must hold."""
+"""How a test says what must hold."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""What the scenes of the ingress share."""
+"""What the tests of the ingress share."""
 
 import json
 

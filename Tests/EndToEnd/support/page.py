@@ -45,7 +45,7 @@ class Power:
 
 @dataclass
 class File:
-    """A file that the reader saves on the desk."""
+    """A file that the reader saves on the test host."""
 
     name: str
     text: str
@@ -53,7 +53,7 @@ class File:
 
 @dataclass
 class Copy:
-    """A file that the reader copies from the desk to root's home folder on a machine."""
+    """A file that the reader copies from the test host to root's home folder on a machine."""
 
     name: str
     machine: str

@@ -34,7 +34,7 @@ def add_patroni_image() -> None:
 
 
 def deploy(cluster: Cluster) -> None:
-    """Follows the page unless the cluster has the database, and gives the client on the desk an address."""
+    """Follows the page unless the cluster has the database, and gives the client on the test host an address."""
     server = cluster.machines[0]
     if not server.shell(f"{KUBECTL} get service outside --ignore-not-found"):
         add_patroni_image()
@@ -92,7 +92,7 @@ class Commit:
 
 
 class Writer:
-    """Inserts five rows a second from the desk, from its creation until `stop`."""
+    """Inserts five rows a second from the test host, from its creation until `stop`."""
 
     def __init__(self, server: Machine) -> None:
         secret = json.loads(server.shell(f"{KUBECTL} get secret postgres --output json"))

@@ -37,7 +37,7 @@ def section(page: str, heading: str) -> list[Step]:
 
 
 def follow(page: str, heading: str, find: Finder = Machine) -> None:
-    """Plays a section. Its files are saved on the desk, and copied as text."""
+    """Plays a section. Its files are saved on the test host, and copied as text."""
     bare.DESK_HOME.mkdir(exist_ok=True)
     for step in section(page, heading):
         if isinstance(step, File):

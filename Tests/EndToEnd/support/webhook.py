@@ -52,7 +52,7 @@ def deploy(server: Machine) -> None:
         "metadata": {"name": "gate", "namespace": "policy"},
         "stringData": {"tls.crt": CERTIFICATE.read_text(), "tls.key": key.read_text()},
     }
-    # The Secret comes before the pod, which would otherwise read the certificate of an earlier scene.
+    # The Secret comes before the pod, which would otherwise read the certificate of an earlier test.
     parts = [NAMESPACE, json.dumps(secret), MANIFEST]
     server.shell("muster kubectl apply -f -", stdin="\n---\n".join(parts))
     ready_pod(server)

@@ -183,8 +183,8 @@ extension ProgramInTrouble {
       DamageCase("MU-PRX-04") { try FileManager.default.removeItem(atPath: $0 + "/worker.json") },
     ]
 
-    /// Returns the mode and a hash of each file in a directory, except lock.mdb, where readers of the
-    /// log register.
+    /// Returns the mode and a hash of each file in a directory, except lock.mdb, where readers
+    /// of the log register.
     private func fileStates(_ directory: String) throws -> [String: String] {
       var states: [String: String] = [:]
       let names = FileManager.default.enumerator(atPath: directory)

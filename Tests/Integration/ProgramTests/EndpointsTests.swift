@@ -8,7 +8,8 @@ extension Program {
   @Suite("The list of API servers", .serialized, .timeLimit(.minutes(10)))
   struct EndpointsTests {
     /// A fake Kubernetes API that lists the API servers, for clients with the right token. Its
-    /// answers are the files `endpoints` and `slices` in `directory`, and it logs requests in `asked`.
+    /// answers are the files `endpoints` and `slices` in `directory`, and it logs requests in
+    /// `asked`.
     private final class FakeAPIServer {
       let address: String
       let directory: URL

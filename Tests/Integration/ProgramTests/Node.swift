@@ -79,7 +79,7 @@ final class Node {
   /// The standard error of this agent and of earlier ones on this node.
   var log: String { logs.joined() + (agent?.err ?? "") }
 
-  /// Returns the path of a directory in `archive/` whose name has that prefix; nil if there is none.
+  /// Returns the path of a directory in `archive/` whose name has that prefix; nil for none.
   func archived(_ prefix: String) -> String? {
     let names = (try? FileManager.default.contentsOfDirectory(atPath: data + "/archive")) ?? []
     return names.first { $0.hasPrefix(prefix) }.map { "\(data)/archive/\($0)" }

@@ -76,7 +76,8 @@ extension Program.ReleaseTests {
     }
   }
 
-  /// - Parameter programs: A directory of stand-ins. It gets restic, so that muster downloads nothing.
+  /// - Parameter programs: A directory of stand-ins. It gets restic, so that muster downloads
+  ///   nothing.
   private func restoreTarget(of release: String, on node: Node, from programs: String) async throws
   {
     try FileManager.default.createSymbolicLink(

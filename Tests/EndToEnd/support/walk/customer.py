@@ -23,10 +23,10 @@ PAUSE = 0.2
 
 
 def enter_desk() -> None:
-    """Moves the calling thread into the desk's network."""
+    """Moves the calling thread into the test host's network."""
     with open(f"/proc/{Machine('desk').pid}/ns/net") as network:
         if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), CLONE_NEWNET):
-            raise LabError(f"the desk's network cannot be entered: {os.strerror(ctypes.get_errno())}")
+            raise LabError(f"the test host's network cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
 def get(port: int, path: str, host: str = ADDRESS) -> str:
@@ -47,7 +47,7 @@ def signatures(machines: list[Machine]) -> list[list[str]]:
 
 
 class Customer:
-    """Asks from the desk, from its creation until `stop`."""
+    """Asks from the test host, from its creation until `stop`."""
 
     def __init__(self) -> None:
         self.answers: dict[str, list[Answer]] = {"web": [], "writer": []}
