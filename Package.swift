@@ -538,15 +538,17 @@ let laws: [Target] = [
   tests(
     "Tests/Core/NetworkPoliciesTests",
     ["Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "PlainText", "Raft"]),
-  tests("Tests/Core/ProjectionsTests", ["Basics", "Membership", "Projections"]),
+  tests("Tests/Core/ProjectionsTests", ["Basics", "Membership", "Projections", "TestSupport"]),
   tests("Tests/Core/RaftTests", ["Raft"]),
   tests(
     "Tests/Core/ReplicationTests",
     [
       "Allocations", "Basics", "Membership", "Projections", "Raft", "Replication", "Schema",
-      "Simulator",
+      "Simulator", "TestSupport",
     ]),
-  tests("Tests/Core/SchemaTests", ["Basics", "Membership", "PlainText", "Raft", "Schema"]),
+  tests(
+    "Tests/Core/SchemaTests",
+    ["Basics", "Membership", "PlainText", "Raft", "Schema", "TestSupport"]),
   tests("Tests/Platform/LMDBTests", ["LMDB", "Raft", "TestSupport"]),
   tests("Tests/Platform/YAMLTests", ["YAML"]),
   tests(

@@ -1,6 +1,7 @@
 import Basics
 import Membership
 import Projections
+import TestSupport
 import Testing
 
 @Suite struct HighAvailabilityTests {
@@ -124,7 +125,7 @@ import Testing
 
   @Test(
     "Status agrees with trying out every loss, for all subsets of up to seven voters",
-    arguments: 1...7)
+    arguments: Search.size(short: [1, 3], full: Array(1...7)))
   func bruteForce(count: Int) {
     let voters = (1 << count) - 1
     // Only the numbers matter: how many of the current voters, and of the other nodes, voted

@@ -7,6 +7,7 @@ import Basics
 import Membership
 import Replication
 import Schema
+import TestSupport
 import Testing
 
 @Suite("The cost of an event does not grow with the log")
@@ -76,15 +77,16 @@ struct GrowthTests {
     }
   }
 
-  @Test("The 100,000th invitation costs as much as the 100th")
+  @Test("An invitation costs as much after many thousands as after 100")
   func invitations() async {
     let node = SingleVoter()
     await node.fill((0..<100).map { _ in node.invite() })
     let few = node.cost(node.invite)
-    await node.fill((0..<100_000).map { _ in node.invite() })
+    let count = Search.size(short: 10_000, full: 100_000)
+    await node.fill((0..<count).map { _ in node.invite() })
     let many = node.cost(node.invite)
     #expect(few > 1000, "something is counted")
-    #expect(many < 2 * few, "\(few) bytes after 100 events, \(many) after 100,000")
+    #expect(many < 2 * few, "\(few) bytes after 100 events, \(many) after \(count)")
   }
 
   @Test("A checkpoint with ten times as many long records costs about ten times as much")

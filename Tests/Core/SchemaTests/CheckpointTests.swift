@@ -1,6 +1,7 @@
 import Basics
 import Membership
 import Raft
+import TestSupport
 import Testing
 
 @testable import Schema
@@ -222,7 +223,7 @@ struct CheckpointTests {
     let sound = fullState.packed()
     var read = 0
     for position in sound.bytes.indices {
-      for bit in 0..<8 as Range<UInt8> {
+      for bit: UInt8 in Search.size(short: [UInt8(position % 8)], full: Array(0..<8)) {
         var bytes = sound.bytes
         bytes[position] ^= 1 << bit
         for bytes in [bytes, Array(bytes[..<position])] {
@@ -235,7 +236,7 @@ struct CheckpointTests {
         }
       }
     }
-    #expect(read > 1000)
+    #expect(read > Search.size(short: 100, full: 1000))
   }
 
   @Test("A difference from another state restores the state, however the two differ")
