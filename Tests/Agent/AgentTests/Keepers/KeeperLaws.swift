@@ -16,7 +16,7 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
   /// The calls that a keeper does without, at any fault or only at the one named last.
   private static let dispensable = [
     // The trial of the device. The real one follows, and fails in the same way if it has to.
-    "Networking: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
+    "PodNetworkFeature: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
     // A full disk may be why the cluster is silent, so the last known `trash-gives-way` counts.
     "a full disk: settings",
     // A lost node is expected to be silent.

@@ -14,7 +14,7 @@ import Testing
 struct NetworkKeeperTests {
   private func withNetwork(_ body: (FakeNode, KeeperBench) async throws -> Void) async throws {
     try await FakeNode.with { node in
-      try node.addWork(for: "Networking")
+      try node.addWork(for: "PodNetworkFeature")
       let keepers = PodNetworkFeature(node).keepers(for: .components(node.components))
       // The fake node holds no long poll.
       try await body(
