@@ -101,6 +101,7 @@ extension Cluster {
     case .clusterRecovered(let recovered): return contradiction(recovered)
     case .datastoreFounded(let founded): return contradiction(founded)
     case .setup(let event): return setup.contradiction(event)
+    case .trouble: return nil
     }
   }
 
@@ -236,6 +237,7 @@ extension Cluster {
     case .setup(let event):
       setup.apply(event, at: index)
       if setup.volumes.saved[SavedData.cluster]?.index == index { lastBackup = time }
+    case .trouble(let event): troubles.apply(event, at: index, time: time)
     }
   }
 

@@ -33,6 +33,7 @@ package struct Cluster: Equatable, Sendable {
   /// The newest step in replacing the Kubernetes CA; nil if it was never replaced.
   package internal(set) var rotation: CARotation?
   package internal(set) var setup: KubernetesSetup
+  package internal(set) var troubles: TroubleState
   /// The event schema that a version of muster needs to read this log, imported events included.
   package internal(set) var eventFormat: Int
   /// The index and time of the last applied event; 0 before the first.
@@ -61,7 +62,8 @@ package struct Cluster: Equatable, Sendable {
     joint: JointConfiguration? = nil, departure: Departure? = nil, policy: Policy = Policy(),
     policyIndex: UInt64 = 1, datastore: DatastoreFounding? = nil, lastBackup: Timestamp? = nil,
     recovery: RecoveryMark? = nil, rotation: CARotation? = nil,
-    setup: KubernetesSetup = KubernetesSetup(), eventFormat: Int = EventType.formatVersion,
+    setup: KubernetesSetup = KubernetesSetup(), troubles: TroubleState = TroubleState(),
+    eventFormat: Int = EventType.formatVersion,
     lastIndex: UInt64 = 0, lastTime: Timestamp = Timestamp(milliseconds: 0),
     endpointIndex: UInt64 = 0,
     recentCommands: RecentCommands = RecentCommands(),
@@ -87,6 +89,7 @@ package struct Cluster: Equatable, Sendable {
     self.recovery = recovery
     self.rotation = rotation
     self.setup = setup
+    self.troubles = troubles
     self.eventFormat = eventFormat
     self.lastIndex = lastIndex
     self.lastTime = lastTime

@@ -38,6 +38,8 @@ package indirect enum Command: Hashable, Sendable {
   case rotateCA(CARotation)
   /// A change of the settings or the users of Kubernetes, or a step of a rollout.
   case setUp(SetupEvent)
+  /// From the leader, or a note from any control-plane node.
+  case recordTrouble(TroubleEvent)
 
   /// A node asks to join.
   package struct Join: Hashable, Sendable {

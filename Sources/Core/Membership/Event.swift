@@ -53,6 +53,8 @@ package enum EventType: Int, Sendable, CaseIterable {
   case undoEnded = 47
   case historyForgotten = 48
   case volumeAdvanced = 49
+  case troubleBegan = 50
+  case troubleEnded = 51
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -108,6 +110,8 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .undoEnded: ("undo.ended", 4, [])
     case .historyForgotten: ("history.forgotten", 4, [])
     case .volumeAdvanced: ("volume.advanced", 5, [])
+    case .troubleBegan: ("trouble.began", 6, .health)
+    case .troubleEnded: ("trouble.ended", 6, .health)
     }
   }
 
@@ -125,7 +129,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   package static let formatVersion = 1
   /// The release that brought each event schema, from schema 1 on. A version of muster halts at an
   /// event that it does not know, so the first new type after a release needs a new schema.
-  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"]
+  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.7.0"]
   /// The newest event schema that this version reads.
   package static var newestFormat: Int { releases.count }
 }
@@ -177,6 +181,7 @@ package indirect enum Event: Hashable, Sendable {
   case clusterRecovered(ClusterRecovered)
   case datastoreFounded(DatastoreFounded)
   case setup(SetupEvent)
+  case trouble(TroubleEvent)
 
   package var type: EventType {
     switch self {
@@ -207,6 +212,7 @@ package indirect enum Event: Hashable, Sendable {
     case .clusterRecovered: .clusterRecovered
     case .datastoreFounded: .datastoreFounded
     case .setup(let event): event.type
+    case .trouble(let event): event.type
     }
   }
 }
@@ -250,6 +256,7 @@ extension Event {
     case .backupTaken(let taken): [taken.node]
     case .datastoreFounded(let founded): founded.voters
     case .setup(let event): event.nodes
+    case .trouble(let event): event.trouble.node.map { [$0] } ?? []
     case .clusterRecovered(let recovered): [recovered.voter] + recovered.followers + recovered.lost
     case .tokenIssued, .tokenRevoked, .rolesSettled, .policyChanged, .kubernetesCARotated: []
     }
@@ -267,7 +274,7 @@ extension Event {
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeJoined, .nodeLeft, .nodeRemoved,
       .nodePromoted, .nodeDemoted, .endpointRefreshed, .nodeSuspected, .nodeRecovered, .replicaLost,
       .replicaRefetched, .maintenanceEntered, .maintenanceExited, .policyChanged,
-      .certificateIssued, .kubernetesCARotated, .backupTaken, .datastoreFounded, .setup:
+      .certificateIssued, .kubernetesCARotated, .backupTaken, .datastoreFounded, .setup, .trouble:
       nil
     }
   }
@@ -301,6 +308,7 @@ extension Event {
       event.destination = Envelope.redactedText
       return .backupTaken(event)
     case .setup(let event): return .setup(event.redacted)
+    case .trouble(let event): return .trouble(event.redacted)
     case .leaderElected, .tokenIssued, .tokenRevoked, .nodeLeft, .nodeRemoved, .roleAssigned,
       .rolesSettled, .nodeSuspected, .nodeRecovered, .replicaLost, .replicaRefetched,
       .maintenanceEntered, .maintenanceExited, .policyChanged, .certificateIssued,

@@ -42,8 +42,32 @@ package struct ClusterImported: Hashable, Sendable {
 
 /// A node became leader. This is the first entry of each term.
 package struct LeaderElected: Hashable, Sendable {
+  /// Why the winner campaigned. The names are frozen.
+  package enum Cause: String, CaseIterable, Sendable {
+    /// The cluster is new.
+    case first
+    /// The previous leader asked it to.
+    case handover
+    /// It lost the contact to its leader, or as the leader to its majority.
+    case leaderLost = "leader-lost"
+    /// It has known no leader since it started.
+    case start
+    /// An operator overrode a lost quorum.
+    case recovery
+  }
+
   package var node: NodeID
-  package init(node: NodeID) { self.node = node }
+  /// Nil in the elections of releases before 0.7.0, which skip both fields.
+  package var cause: Cause?
+  /// The last time at which the winner knew that a leader recorded whatever was wrong; nil if it
+  /// does not remember one.
+  package var lastContact: Timestamp?
+
+  package init(node: NodeID, cause: Cause? = nil, lastContact: Timestamp? = nil) {
+    self.node = node
+    self.cause = cause
+    self.lastContact = lastContact
+  }
 }
 
 /// A join token was issued.

@@ -106,6 +106,7 @@ extension Command {
       .issueCertificate, .foundDatastore, .recordBackup, .rotateCA, .setUp:
       true
     case .assignRoles, .settle, .suspect, .recover: false
+    case .recordTrouble(let event): event.trouble.isNote
     }
   }
 
@@ -117,7 +118,7 @@ extension Command {
     case .join(let join): join.replaces != nil
     case .issueToken, .revokeToken, .refreshEndpoints, .suspect, .recover, .loseReplica,
       .refetchReplica, .enterMaintenance, .exitMaintenance, .changePolicy, .issueCertificate,
-      .foundDatastore, .recordBackup, .rotateCA, .setUp:
+      .foundDatastore, .recordBackup, .rotateCA, .setUp, .recordTrouble:
       false
     }
   }

@@ -132,7 +132,7 @@ private struct CanonicalReader {
       else { return nil }
       return .nodeJoined(NodeJoined(node: node, token: token, bundle: digest(tag: 0x1a)))
     case .endpointRefreshed: return endpointRefreshed()
-    case .leaderElected: return node().map { .leaderElected(LeaderElected(node: $0)) }
+    case .leaderElected: return leaderElected().map(Event.leaderElected)
     case .nodeLeft: return node().map { .nodeLeft(NodeLeft(node: $0)) }
     case .nodeRemoved:
       guard let node = node() else { return nil }
@@ -146,6 +146,16 @@ private struct CanonicalReader {
   private mutating func node() -> NodeID? {
     let value = fixed(tag: 0x09)
     return value == 0 ? nil : NodeID(value)
+  }
+
+  private mutating func leaderElected() -> LeaderElected? {
+    guard let node = node() else { return nil }
+    let name = text(tag: 0x12)
+    let cause = LeaderElected.Cause(rawValue: name)
+    guard cause != nil || name.isEmpty else { return nil }
+    let time = Int64(bitPattern: varint(tag: 0x18))
+    return LeaderElected(
+      node: node, cause: cause, lastContact: time == 0 ? nil : Timestamp(milliseconds: time))
   }
 
   mutating func tokenIssued() -> TokenIssued? {

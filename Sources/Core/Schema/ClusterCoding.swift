@@ -7,7 +7,7 @@ package import Membership
 
 /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
 /// checkpoints of other versions are not used.
-private let checkpointVersion: UInt64 = 16
+private let checkpointVersion: UInt64 = 17
 
 extension Cluster {
   /// Returns the state without its commands. Reading it takes about a tenth of the time that
@@ -77,6 +77,7 @@ extension PackedWriter {
       out.put(rotation.expires)
     }
     put(cluster.setup)
+    put(cluster.troubles)
     put(UInt64(cluster.eventFormat))
     put(cluster.lastIndex)
     put(cluster.lastTime)
@@ -230,6 +231,7 @@ extension PackedReader {
     let recovery = try flag() ? try self.recovery() : nil
     let rotation = try flag() ? try self.rotation() : nil
     let setup = try self.setup()
+    let troubles = try self.troubles()
     let eventFormat = try self.eventFormat()
     let lastIndex = try number()
     let lastTime = try time()
@@ -246,7 +248,7 @@ extension PackedReader {
       tokens: commands ? try records(tokens) : [], leader: leader, term: term, joint: joint,
       departure: departure, policy: policy, policyIndex: policyIndex, datastore: datastore,
       lastBackup: lastBackup, recovery: recovery, rotation: rotation, setup: setup,
-      eventFormat: eventFormat, lastIndex: lastIndex, lastTime: lastTime,
+      troubles: troubles, eventFormat: eventFormat, lastIndex: lastIndex, lastTime: lastTime,
       endpointIndex: endpointIndex,
       recentCommands: sessions,
       unread: commands ? nil : (unread(departed), unread(tokens)))

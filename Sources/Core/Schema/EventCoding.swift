@@ -15,8 +15,7 @@ extension WireEnvelope.OneOf_Event {
           $0.first = WireNodeRecord(event.first)
         })
     case .clusterImported(let event): self = .clusterImported(WireClusterImported(event))
-    case .leaderElected(let event):
-      self = .leaderElected(.with { $0.node = event.node.rawValue })
+    case .leaderElected(let event): self = .leaderElected(WireLeaderElected(event))
     case .tokenIssued(let event): self = .tokenIssued(WireTokenIssued(event))
     case .tokenRevoked(let event): self = .tokenRevoked(.with { $0.id = event.id.rawValue })
     case .nodeJoined(let event):
@@ -69,6 +68,9 @@ extension WireEnvelope.OneOf_Event {
     case .datastoreFounded(let event):
       self = .datastoreFounded(.with { $0.voters = event.voters.map(\.rawValue) })
     case .setup(let event): self.init(event)
+    case .trouble(.began(let trouble)): self = .troubleBegan(WireTrouble(trouble))
+    case .trouble(.ended(let trouble, let end)):
+      self = .troubleEnded(WireTroubleEnded(trouble, at: end))
     }
   }
 }
@@ -78,8 +80,7 @@ extension Event {
     switch wire {
     case .clusterFormed(let wire): self = .clusterFormed(try ClusterFormed(wire))
     case .clusterImported(let wire): self = .clusterImported(try ClusterImported(wire))
-    case .leaderElected(let wire):
-      self = .leaderElected(LeaderElected(node: try nodeID(wire.node, "LeaderElected.node")))
+    case .leaderElected(let wire): self = .leaderElected(try LeaderElected(wire))
     case .tokenIssued(let wire): self = .tokenIssued(try TokenIssued(wire))
     case .tokenRevoked(let wire):
       self = .tokenRevoked(TokenRevoked(id: try tokenID(wire.id, "TokenRevoked.id")))
@@ -137,6 +138,8 @@ extension Event {
     case .undoBegun(let wire): self = .setup(.archive(ArchiveEvent(wire)))
     case .undoEnded(let wire): self = .setup(.archive(ArchiveEvent(wire)))
     case .historyForgotten(let wire): self = .setup(.archive(ArchiveEvent(wire)))
+    case .troubleBegan(let wire): self = .trouble(.began(try Trouble(wire)))
+    case .troubleEnded(let wire): self = .trouble(try TroubleEvent(wire))
     // The catalogue reserves these kinds; this version does not implement them.
     case .endpointPinned: throw MalformedData.unknown(.endpointPinned)
     case .endpointUnpinned: throw MalformedData.unknown(.endpointUnpinned)

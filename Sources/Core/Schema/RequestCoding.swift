@@ -50,6 +50,7 @@ extension Request {
     case .recordBackup(let taken):
       try checkText(taken.destination, upTo: Limit.path, "BackupTaken.destination")
     case .setUp(let event): try event.checkLimits()
+    case .recordTrouble(let event): try event.trouble.checkLimits()
     case .revokeToken, .leave, .settle, .suspect, .recover, .loseReplica, .refetchReplica,
       .changePolicy, .foundDatastore, .rotateCA:
       break
@@ -208,6 +209,9 @@ extension WireCommand {
     case .recordBackup(let taken): command = .recordBackup(WireBackupTaken(taken))
     case .rotateCA(let step): command = .rotateAuthority(WireKubernetesCARotated(step))
     case .setUp(let event): command = .setUp(WireEnvelope(bare: event))
+    case .recordTrouble(.began(let trouble)): command = .beginTrouble(WireTrouble(trouble))
+    case .recordTrouble(.ended(let trouble, let end)):
+      command = .endTrouble(WireTroubleEnded(trouble, at: end))
     }
   }
 }
@@ -259,6 +263,8 @@ extension Command {
     case .recordBackup(let wire): self = .recordBackup(try BackupTaken(wire))
     case .rotateAuthority(let wire): self = .rotateCA(try CARotation(wire))
     case .setUp(let wire): self = .setUp(try SetupEvent(bare: wire))
+    case .beginTrouble(let wire): self = .recordTrouble(.began(try Trouble(wire)))
+    case .endTrouble(let wire): self = .recordTrouble(try TroubleEvent(wire))
     case nil: throw .missing("Command.command")
     }
   }

@@ -12,7 +12,9 @@ extension EventPhraser {
     case .clusterFormed(let event):
       "cluster \(event.cluster) with \(event.first.name) \(event.first.endpoints.cluster)"
     case .clusterImported(let event): importPhrase(event)
-    case .leaderElected(let event): "\(name(event.node)) leads in term \(after.term)\(quietPeriod)"
+    case .leaderElected(let event):
+      "\(name(event.node)) leads in term \(after.term)"
+        + (event.reason(in: before).map { ": \($0)" } ?? quietPeriod)
     case .tokenIssued(let event): "\(event.id) \(invitation(event))"
     case .tokenRevoked(let event): "\(event.id) admits nobody any more"
     case .nodeJoined(let event): joinPhrase(event)
@@ -33,7 +35,7 @@ extension EventPhraser {
     case .replicaRefetched(let event):
       "\(name(event.node)) has everything up to \(event.index) again"
     case .maintenanceEntered(let event): maintenancePhrase(event)
-    case .maintenanceExited(let event): "\(name(event.node)) is back from maintenance"
+    case .maintenanceExited(let event): "the maintenance of \(name(event.node)) is over"
     case .policyChanged(let event): event.summary
     case .certificateIssued(let event):
       "\(name(event.node)) has a certificate for \(event.subject) until \(event.expires.rfc3339)"
@@ -44,6 +46,7 @@ extension EventPhraser {
     case .datastoreFounded(let event):
       "the datastore begins on \(joinedList(event.voters.map(name), "and"))"
     case .setup(let event): event.phrase(in: after)
+    case .trouble(let event): event.phrase
     }
   }
 }
@@ -57,7 +60,7 @@ extension Event {
       case .clusterFormed(let formed):
         [("cluster", .string(formed.cluster.description))] + formed.first.fields
       case .clusterImported(let imported): imported.fields
-      case .leaderElected(let elected): [node(elected.node)]
+      case .leaderElected(let elected): elected.fields
       case .tokenIssued(let token): token.fields
       case .tokenRevoked(let revoked): [("token", .string(revoked.id.description))]
       case .nodeJoined(let joined): joined.fields
@@ -109,6 +112,7 @@ extension Event {
       case .datastoreFounded(let founded):
         [("voters", .strings(founded.voters.map(\.description)))]
       case .setup(let event): event.fields
+      case .trouble(let event): event.fields
       }
     return .object(fields.sorted { $0.0 < $1.0 })
   }
@@ -135,6 +139,7 @@ extension EventHistory {
     case .setup(let event):
       let (index, words) = event.cause(after: before.setup)
       add(index, words)
+    case .trouble(let event): add(before.troubles[event.trouble.key]?.index, "began that trouble")
     case .kubernetesCARotated(let step):
       guard step.stage != .trusted else { break }
       let earlier = try last(atOrBefore: recorded.index - 1, types: [.kubernetesCARotated])

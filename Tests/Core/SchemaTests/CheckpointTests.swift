@@ -76,6 +76,8 @@ struct CheckpointTests {
       lastBackup: Timestamp(milliseconds: 1_700_000_000_123),
       recovery: RecoveryMark(incarnation: 2, index: 8), rotation: Samples.rotation,
       setup: fullSetup,
+      troubles: TroubleState(
+        open: [OpenTrouble(Samples.trouble, at: 9)], recent: [.init(Samples.trouble.key, at: time)]),
       eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(

@@ -28,6 +28,9 @@ import Testing
       EventType.allCases.count { $0.format == 5 } == 1,
       "Membership/Event.swift: release 0.5.0 halts at new types, so they need a later schema")
     #expect(
+      EventType.allCases.count { $0.format == 6 } == 2,
+      "Membership/Event.swift: release 0.7.0 halts at new types, so they need a later schema")
+    #expect(
       Samples.events.map(\.event.format).max() == EventType.newestFormat,
       "Membership/Event.swift: each schema needs the release that brings it")
   }
@@ -63,7 +66,7 @@ import Testing
   private static let names: Set<String> = [
     "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
     "volume", "claim", "from", "snapshot", "reclaimPolicy", "node", "formerNodes", "gone",
-    "retried", "original", "namespaces",
+    "retried", "original", "namespaces", "condition",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.

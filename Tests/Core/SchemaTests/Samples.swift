@@ -167,7 +167,22 @@ enum Samples {
       ),
       ("datastore.founded", .datastoreFounded(DatastoreFounded(voters: [n1, n2, n3]))),
       ("endpoint.refreshed_details", .endpointRefreshed(detailed)),
+      ("leader.elected_cause", .leaderElected(election)),
+      ("trouble.began", .trouble(.began(trouble))),
+      ("trouble.ended", .trouble(.ended(trouble, at: trouble.since + .seconds(40)))),
     ] + setupEvents.map { ($0, .setup($1)) }
+
+  static let election = LeaderElected(
+    node: n2, cause: .leaderLost, lastContact: Timestamp(milliseconds: 1_759_999_998_000))
+  static let trouble = {
+    var trouble = Trouble(
+      .init(Trouble.server, of: "n2"), node: n2, cause: "n2 has a disk that takes no writes",
+      fix: "on n2: muster doctor", since: Timestamp(milliseconds: 1_759_999_950_000),
+      fitness: .stalled)
+    trouble.isPlanned = true
+    trouble.isSummary = true
+    return trouble
+  }()
 
   static let detailed = {
     var event = EndpointRefreshed(
@@ -270,6 +285,8 @@ enum Samples {
     ("record-backup", request(.recordBackup(backup))),
     ("rotate-authority", request(.rotateCA(rotation))),
     ("set-up", request(.setUp(.rolloutBegun(plan)))),
+    ("begin-trouble", request(.recordTrouble(.began(trouble)))),
+    ("end-trouble", request(.recordTrouble(.ended(trouble, at: trouble.since + .seconds(40))))),
   ]
 
   static func request(_ command: Command, reason: String = "drill") -> Request {

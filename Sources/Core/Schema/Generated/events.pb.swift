@@ -551,6 +551,22 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .volumeAdvanced(newValue)}
   }
 
+  var troubleBegan: WireTrouble {
+    get {
+      if case .troubleBegan(let v)? = _storage._event {return v}
+      return WireTrouble()
+    }
+    set {_uniqueStorage()._event = .troubleBegan(newValue)}
+  }
+
+  var troubleEnded: WireTroubleEnded {
+    get {
+      if case .troubleEnded(let v)? = _storage._event {return v}
+      return WireTroubleEnded()
+    }
+    set {_uniqueStorage()._event = .troubleEnded(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -603,6 +619,8 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case undoEnded(WireUndoEnded)
     case historyForgotten(WireHistoryForgotten)
     case volumeAdvanced(WireVolumeAdvanced)
+    case troubleBegan(WireTrouble)
+    case troubleEnded(WireTroubleEnded)
 
   }
 
@@ -872,6 +890,12 @@ nonisolated struct WireLeaderElected: Sendable {
   // methods supported on all messages.
 
   var node: UInt64 = 0
+
+  /// first, handover, leader-lost, start or recovery. Releases before 0.7.0 skip it and the next field.
+  var cause: String = String()
+
+  /// The last time at which the node knew that a leader recorded whatever was wrong; 0 if unknown.
+  var lastContact: Int64 = 0
 
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2081,6 +2105,61 @@ nonisolated struct WireHistoryForgotten: Sendable {
   init() {}
 }
 
+nonisolated struct WireTrouble: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var condition: String = String()
+
+  var subject: String = String()
+
+  /// 0 if it is about no machine.
+  var node: UInt64 = 0
+
+  var cause: String = String()
+
+  var fix: String = String()
+
+  /// The true beginning.
+  var since: Int64 = 0
+
+  /// Empty unless the condition is "server".
+  var fitness: String = String()
+
+  var planned: Bool = false
+
+  var summary: Bool = false
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
+nonisolated struct WireTroubleEnded: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  var trouble: WireTrouble {
+    get {_trouble ?? WireTrouble()}
+    set {_trouble = newValue}
+  }
+  /// Returns true if `trouble` has been explicitly set.
+  var hasTrouble: Bool {self._trouble != nil}
+  /// Clears the value of `trouble`. Subsequent reads from it will return its default value.
+  mutating func clearTrouble() {self._trouble = nil}
+
+  /// The true end.
+  var at: Int64 = 0
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+
+  fileprivate var _trouble: WireTrouble? = nil
+}
+
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
 
 fileprivate nonisolated let _protobuf_package = "muster.v1"
@@ -2095,7 +2174,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0\u{3}volume_advanced\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0\u{3}volume_advanced\0\u{3}trouble_began\0\u{3}trouble_ended\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2783,6 +2862,32 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .volumeAdvanced(v)
           }
         }()
+        case 66: try {
+          var v: WireTrouble?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .troubleBegan(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .troubleBegan(v)
+          }
+        }()
+        case 67: try {
+          var v: WireTroubleEnded?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .troubleEnded(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .troubleEnded(v)
+          }
+        }()
         default: break
         }
       }
@@ -3009,6 +3114,14 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .volumeAdvanced?: try {
         guard case .volumeAdvanced(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 65)
+      }()
+      case .troubleBegan?: try {
+        guard case .troubleBegan(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 66)
+      }()
+      case .troubleEnded?: try {
+        guard case .troubleEnded(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 67)
       }()
       case nil: break
       }
@@ -3429,7 +3542,7 @@ nonisolated extension WireClusterImported: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension WireLeaderElected: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".LeaderElected"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}cause\0\u{3}last_contact\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -3438,6 +3551,8 @@ nonisolated extension WireLeaderElected: SwiftProtobuf.Message, SwiftProtobuf._M
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.cause) }()
+      case 3: try { try decoder.decodeSingularInt64Field(value: &self.lastContact) }()
       default: break
       }
     }
@@ -3447,11 +3562,19 @@ nonisolated extension WireLeaderElected: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.node != 0 {
       try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
     }
+    if !self.cause.isEmpty {
+      try visitor.visitSingularStringField(value: self.cause, fieldNumber: 2)
+    }
+    if self.lastContact != 0 {
+      try visitor.visitSingularInt64Field(value: self.lastContact, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   static func ==(lhs: WireLeaderElected, rhs: WireLeaderElected) -> Bool {
     if lhs.node != rhs.node {return false}
+    if lhs.cause != rhs.cause {return false}
+    if lhs.lastContact != rhs.lastContact {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5720,6 +5843,115 @@ nonisolated extension WireHistoryForgotten: SwiftProtobuf.Message, SwiftProtobuf
   static func ==(lhs: WireHistoryForgotten, rhs: WireHistoryForgotten) -> Bool {
     if lhs.key != rhs.key {return false}
     if lhs.through != rhs.through {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireTrouble: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".Trouble"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}condition\0\u{1}subject\0\u{1}node\0\u{1}cause\0\u{1}fix\0\u{1}since\0\u{1}fitness\0\u{1}planned\0\u{1}summary\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.condition) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.subject) }()
+      case 3: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.cause) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.fix) }()
+      case 6: try { try decoder.decodeSingularInt64Field(value: &self.since) }()
+      case 7: try { try decoder.decodeSingularStringField(value: &self.fitness) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.planned) }()
+      case 9: try { try decoder.decodeSingularBoolField(value: &self.summary) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.condition.isEmpty {
+      try visitor.visitSingularStringField(value: self.condition, fieldNumber: 1)
+    }
+    if !self.subject.isEmpty {
+      try visitor.visitSingularStringField(value: self.subject, fieldNumber: 2)
+    }
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 3)
+    }
+    if !self.cause.isEmpty {
+      try visitor.visitSingularStringField(value: self.cause, fieldNumber: 4)
+    }
+    if !self.fix.isEmpty {
+      try visitor.visitSingularStringField(value: self.fix, fieldNumber: 5)
+    }
+    if self.since != 0 {
+      try visitor.visitSingularInt64Field(value: self.since, fieldNumber: 6)
+    }
+    if !self.fitness.isEmpty {
+      try visitor.visitSingularStringField(value: self.fitness, fieldNumber: 7)
+    }
+    if self.planned != false {
+      try visitor.visitSingularBoolField(value: self.planned, fieldNumber: 8)
+    }
+    if self.summary != false {
+      try visitor.visitSingularBoolField(value: self.summary, fieldNumber: 9)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireTrouble, rhs: WireTrouble) -> Bool {
+    if lhs.condition != rhs.condition {return false}
+    if lhs.subject != rhs.subject {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.cause != rhs.cause {return false}
+    if lhs.fix != rhs.fix {return false}
+    if lhs.since != rhs.since {return false}
+    if lhs.fitness != rhs.fitness {return false}
+    if lhs.planned != rhs.planned {return false}
+    if lhs.summary != rhs.summary {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireTroubleEnded: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".TroubleEnded"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}trouble\0\u{1}at\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._trouble) }()
+      case 2: try { try decoder.decodeSingularInt64Field(value: &self.at) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._trouble {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    if self.at != 0 {
+      try visitor.visitSingularInt64Field(value: self.at, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireTroubleEnded, rhs: WireTroubleEnded) -> Bool {
+    if lhs._trouble != rhs._trouble {return false}
+    if lhs.at != rhs.at {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -251,6 +251,22 @@ nonisolated struct WireCommand: Sendable {
     set {command = .setUp(newValue)}
   }
 
+  var beginTrouble: WireTrouble {
+    get {
+      if case .beginTrouble(let v)? = command {return v}
+      return WireTrouble()
+    }
+    set {command = .beginTrouble(newValue)}
+  }
+
+  var endTrouble: WireTroubleEnded {
+    get {
+      if case .endTrouble(let v)? = command {return v}
+      return WireTroubleEnded()
+    }
+    set {command = .endTrouble(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Command: Equatable, Sendable {
@@ -276,6 +292,8 @@ nonisolated struct WireCommand: Sendable {
     case rotateAuthority(WireKubernetesCARotated)
     /// Nothing but an event about the settings, rollouts or users of Kubernetes.
     case setUp(WireEnvelope)
+    case beginTrouble(WireTrouble)
+    case endTrouble(WireTroubleEnded)
 
   }
 
@@ -545,7 +563,7 @@ nonisolated extension WireRequest: SwiftProtobuf.Message, SwiftProtobuf._Message
 
 nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Command"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0\u{3}rotate_authority\0\u{3}set_up\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}issue_token\0\u{3}revoke_token\0\u{1}join\0\u{1}leave\0\u{3}remove_node\0\u{3}refresh_endpoints\0\u{3}assign_roles\0\u{1}settle\0\u{1}suspect\0\u{1}recover\0\u{3}lose_replica\0\u{3}refetch_replica\0\u{3}enter_maintenance\0\u{3}exit_maintenance\0\u{3}change_policy\0\u{3}change_role\0\u{3}issue_certificate\0\u{3}found_datastore\0\u{3}record_backup\0\u{3}rotate_authority\0\u{3}set_up\0\u{3}begin_trouble\0\u{3}end_trouble\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -826,6 +844,32 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
           self.command = .setUp(v)
         }
       }()
+      case 22: try {
+        var v: WireTrouble?
+        var hadOneofValue = false
+        if let current = self.command {
+          hadOneofValue = true
+          if case .beginTrouble(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.command = .beginTrouble(v)
+        }
+      }()
+      case 23: try {
+        var v: WireTroubleEnded?
+        var hadOneofValue = false
+        if let current = self.command {
+          hadOneofValue = true
+          if case .endTrouble(let m) = current {v = m}
+        }
+        try decoder.decodeSingularMessageField(value: &v)
+        if let v = v {
+          if hadOneofValue {try decoder.handleConflictingOneOf()}
+          self.command = .endTrouble(v)
+        }
+      }()
       default: break
       }
     }
@@ -920,6 +964,14 @@ nonisolated extension WireCommand: SwiftProtobuf.Message, SwiftProtobuf._Message
     case .setUp?: try {
       guard case .setUp(let v)? = self.command else { preconditionFailure() }
       try visitor.visitSingularMessageField(value: v, fieldNumber: 21)
+    }()
+    case .beginTrouble?: try {
+      guard case .beginTrouble(let v)? = self.command else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 22)
+    }()
+    case .endTrouble?: try {
+      guard case .endTrouble(let v)? = self.command else { preconditionFailure() }
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 23)
     }()
     case nil: break
     }

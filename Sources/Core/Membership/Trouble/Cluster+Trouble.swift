@@ -1,0 +1,57 @@
+// The rules for new events about trouble.
+
+package import Basics
+
+extension Cluster {
+  /// Whether every control-plane node reads the events about trouble. From then on, a log without
+  /// such events means that nothing was wrong.
+  package var recordsTrouble: Bool {
+    eventFormat >= Self.troubleFormat
+      || !controlPlane.contains { $0.record.reported.precedes(Trouble.firstRelease) }
+  }
+
+  private static let troubleFormat = EventType.troubleBegan.format ?? EventType.newestFormat
+
+  /// Returns the event that brings the log in line with a request; nil if none is needed.
+  package func troubleEvent(for request: TroubleEvent, at time: Timestamp) -> TroubleEvent? {
+    var trouble = request.trouble
+    let open = troubles[trouble.key]?.trouble
+    let repeats = troubles.occurrences(inHourBefore: time).count { $0.key == trouble.key }
+    trouble.isPlanned = isPlanned(trouble)
+    if repeats >= TroubleState.repeatLimit { trouble.isSummary = true }
+    switch (request, open) {
+    case (.began, nil): return .began(trouble)
+    case (.began, let open?):
+      let hasChanged =
+        !open.isSummary && (open.fitness, open.node) != (trouble.fitness, trouble.node)
+      guard hasChanged || open.isPlanned && !trouble.isPlanned else { return nil }
+      trouble.since = open.since
+      if open.isSummary { trouble.isSummary = true }
+      return .began(trouble)
+    case (.ended(_, let end), let open?): return .ended(open, at: max(end, open.since))
+    case (.ended(_, let end), nil):
+      return trouble.isNote && repeats <= TroubleState.repeatLimit ? .ended(trouble, at: end) : nil
+    }
+  }
+
+  /// Returns whether an operator's work explains a trouble.
+  private func isPlanned(_ trouble: Trouble) -> Bool {
+    let turn = setup.openRollout.flatMap { $0.isMoving ? $0.position.step?.node : nil }
+    guard let id = trouble.node else { return turn != nil }
+    return id == turn || id == departure?.node || node(id)?.maintenance != nil
+  }
+
+  /// Unlike other new events, these do not wait until each node has told this leader what it reads:
+  /// the trouble may be that it is silent. Its version in the log is enough.
+  func record(_ request: TroubleEvent, _ context: DecisionContext) throws(Refusal) -> Decision {
+    let outdated = controlPlane.filter { member in
+      member.record.reported.precedes(Trouble.firstRelease)
+        || context.observation.formats[member.id].map { $0 < Self.troubleFormat } == true
+    }
+    guard eventFormat >= Self.troubleFormat || outdated.isEmpty else {
+      throw .versionTooOld(outdated.map(\.name), format: Self.troubleFormat)
+    }
+    guard let event = troubleEvent(for: request, at: context.at) else { return already(lastIndex) }
+    return context.accepted(.trouble(event))
+  }
+}
