@@ -647,6 +647,13 @@ let laws: [Target] = [
       "PastObjects", "PlainText", "Platform", "Raft",
     ]),
   tests(
+    "Tests/Operations/FuzzTests",
+    [
+      "AgentAPI", "Backup", "Basics", "Datastore", "DatastoreCopy", "Distribution", "Membership",
+      "ObjectArchive", "PlainText", "Platform", "Raft", "Replication", "Schema", "YAML", "Zlib",
+      "Crypto",
+    ]),
+  tests(
     "Tests/Operations/DoctorTests",
     [
       "AgentAPI", "Basics", "Certificates", "Components", "Doctor", "Hooks", "Membership",

@@ -1,6 +1,7 @@
 // swift-tools-version:6.2
-// The decoders under libFuzzer, built by tools/fuzz alone. Symbolic links lead to the program's own
-// sources, so that package access reaches them.
+// The decoders under libFuzzer, built by tools/fuzz alone. Symbolic links lead to muster's own
+// sources: to a whole module, or to some of its files if the others would bring the network's
+// libraries.
 import PackageDescription
 
 let settings: [SwiftSetting] = [
@@ -10,60 +11,39 @@ let settings: [SwiftSetting] = [
   .enableUpcomingFeature("MemberImportVisibility"),
 ]
 
+/// The lowest first. Each may use all before it, so this list repeats none of muster's dependencies.
+let modules = [
+  "Raft", "PlainText", "Basics", "Membership", "Projections", "Schema", "Datastore", "Replication",
+  "Zlib", "YAML", "Platform", "EventHistory", "ObjectArchive", "AgentAPI", "Distribution",
+  "DatastoreCopy",
+  "Backup",
+]
+
+var targets: [Target] = [
+  .target(name: "CLinux"), .systemLibrary(name: "CYAML"), .systemLibrary(name: "CZlib"),
+]
+var usable: [Target.Dependency] = [
+  "CLinux", "CYAML", "CZlib",
+  .product(name: "Crypto", package: "swift-crypto"),
+  .product(name: "DequeModule", package: "swift-collections"),
+  .product(name: "HashTreeCollections", package: "swift-collections"),
+  .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+]
+for name in modules {
+  let exclude = name == "Schema" ? ["Protos"] : []
+  targets.append(
+    .target(name: name, dependencies: usable, exclude: exclude, swiftSettings: settings))
+  usable.append(.target(name: name))
+}
+
 let package = Package(
   name: "fuzz-targets",
-  platforms: [.macOS(.v15)],
   dependencies: [
     .package(url: "https://github.com/apple/swift-collections.git", from: "1.3.0"),
     .package(url: "https://github.com/apple/swift-crypto.git", from: "4.5.2"),
     .package(url: "https://github.com/apple/swift-protobuf.git", from: "1.39.0", traits: []),
   ],
-  targets: [
-    .target(name: "Raft", swiftSettings: settings),
-    .target(name: "PlainText", swiftSettings: settings),
-    .target(
-      name: "Membership",
-      dependencies: [
-        "PlainText", .product(name: "HashTreeCollections", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .target(
-      name: "Schema",
-      dependencies: [
-        "Membership", "Raft", .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-      ],
-      exclude: ["Protos"], swiftSettings: settings),
-    .target(name: "Datastore", swiftSettings: settings),
-    .target(name: "Projections", dependencies: ["Membership"], swiftSettings: settings),
-    .target(
-      name: "Replication",
-      dependencies: [
-        "Raft", "Membership", "Projections", "Schema", "Datastore",
-        .product(name: "DequeModule", package: "swift-collections"),
-      ],
-      swiftSettings: settings),
-    .systemLibrary(name: "CYAML"),
-    .target(name: "YAML", dependencies: ["CYAML"], swiftSettings: settings),
-    .target(name: "CLinux"),
-    .systemLibrary(name: "CZlib"),
-    .target(name: "Zlib", dependencies: ["CZlib"], swiftSettings: settings),
-    .target(name: "Platform", dependencies: ["CLinux", "Membership"], swiftSettings: settings),
-    .target(name: "History", dependencies: ["Membership"], swiftSettings: settings),
-    // A program of its own, which builds without Protobuf and BoringSSL.
-    .executableTarget(
-      name: "fuzz-objects",
-      dependencies: ["Datastore", "History", "Membership", "Platform", "Zlib"],
-      path: "Sources/Objects", swiftSettings: settings),
-    .target(name: "AgentAPI", dependencies: ["Platform"], swiftSettings: settings),
-    .target(
-      name: "Files",
-      dependencies: ["Datastore", "Platform", .product(name: "Crypto", package: "swift-crypto")],
-      swiftSettings: settings),
-    .executableTarget(
-      name: "fuzz",
-      dependencies: [
-        "AgentAPI", "Datastore", "Files", "Membership", "Raft", "Replication", "Schema", "YAML",
-      ],
-      path: "Sources/Fuzz", swiftSettings: settings),
+  targets: targets + [
+    .executableTarget(name: "fuzz", dependencies: usable, swiftSettings: settings)
   ]
 )

@@ -1,0 +1,1 @@
+../../../../Sources/Storage/EventHistory/Timestamp+RFC3339.swift

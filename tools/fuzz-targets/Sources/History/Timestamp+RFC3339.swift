@@ -1,1 +1,0 @@
-../../../../Sources/Storage/History/Timestamp+RFC3339.swift

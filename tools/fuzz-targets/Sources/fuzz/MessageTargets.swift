@@ -1,0 +1,1 @@
+../../../../Tests/Operations/FuzzTests/MessageTargets.swift
