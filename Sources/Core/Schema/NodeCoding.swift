@@ -92,7 +92,8 @@ extension WireDatastoreRole {
 }
 
 extension WireNodeDetails {
-  /// Takes a version field apart, and leaves only the release of muster in it.
+  /// Takes a version field apart, and leaves only the release of muster in it. A field that its
+  /// parts would not give back stays whole, and the details are empty.
   init(from field: inout String) {
     self.init()
     let version = NodeVersion(field: field)
@@ -105,7 +106,11 @@ extension WireNodeDetails {
       }
     kubernetes = version.kubernetes?.description ?? ""
     if let domain = version.failureDomain { failureDomain = domain }
-    field = version.release
+    if (try? self.field(withRelease: version.release)) == field {
+      field = version.release
+    } else {
+      self = Self()
+    }
   }
 
   func field(withRelease release: String) throws(MalformedData) -> String {
