@@ -38,6 +38,8 @@ struct BackupIndex {
     guard parts[block.part]?.places[block.number] == nil else { return }
     if let count = parts[block.part]?.count, block.number >= count { return }
     if block.bytes.isEmpty {
+      // The end of a shorter second copy does not make a damaged first one complete.
+      if parts[block.part]?.places.keys.contains(where: { $0 > block.number }) == true { return }
       parts[block.part, default: PartIndex()].count = block.number
     } else {
       parts[block.part, default: PartIndex()].places[block.number] = place
