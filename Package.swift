@@ -74,7 +74,7 @@ let layers: [Target] = [
   library("Sources/Core/PlainText"),
   // Times, addresses, digests and exit codes, which all layers use. Never knows a cluster.
   library("Sources/Core/Basics", ["PlainText"]),
-  // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `FaultTolerance`. Never knows Raft or
+  // The rules: `Cluster.decide` and `evolve`, `RolePolicy`, `Verdict`. Never knows Raft or
   // views.
   library("Sources/Core/Membership", ["Basics", "PlainText", "HashTreeCollections"]),
   // Views of a state, like `HighAvailability`. Never knows a log.

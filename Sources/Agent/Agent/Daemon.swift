@@ -148,6 +148,10 @@ package final class Daemon: Sendable {
     await TimeLimit.run(.seconds(1)) { await self.services.stop() }
     await roles.releaseComponents(withdraws: true)
     if case .controlPlane(let node) = agent.mode {
+      // An agent that restarts itself is back in a moment, and one that failed may not be able to.
+      if !mustRestart, case .success? = agent.outcome, await !node.giveUpOnlyVote() {
+        agent.logger.warning("the vote did not move in time: the cluster needs this node again")
+      }
       await node.handOver()
       // Answers long polls and ends streams.
       node.appliedState.close()

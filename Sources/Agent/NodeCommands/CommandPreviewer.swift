@@ -3,7 +3,7 @@ import Basics
 import Components
 import EventHistory
 import Lifecycle
-import Membership
+package import Membership
 import NodeControllers
 import NodeFiles
 import NodeKit
@@ -27,8 +27,8 @@ package struct CommandPreviewer: NodeOperation {
   /// Returns what would happen, according to this node. A worker has no log, so it asks a
   /// control-plane node.
   /// - Parameters:
-  ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote` or `fail`.
-  ///     Or `drain`, for a maintenance with a drain.
+  ///   - verb: a verb of `muster what-if`: `leave`, `remove`, `promote`, `demote`, `fail`
+  ///     or `maintenance`. Or `drain`, for a maintenance with a drain.
   ///   - target: a name, an id or an address; nil for this node.
   ///   - force: for `leave` and `remove-node`: whether the command has `--force`.
   package func preview(_ verb: String, of target: String?, force: Bool? = nil) async throws
@@ -39,7 +39,8 @@ package struct CommandPreviewer: NodeOperation {
       await warnOfPods(verb, of: target, in: &preview)
       return preview
     }
-    let simulated = [RequestedRole.arbiter.rawValue: "promote", "drain": "reboot"][verb] ?? verb
+    let simulated =
+      [RequestedRole.arbiter.rawValue: "promote", "drain": "maintenance"][verb] ?? verb
     var preview = try await simulate(simulated, of: target, force: force)
     // `leave --local` asks with `fail`. Unlike a mere question, it says whether it is forced.
     await warnOfPods(verb, of: target, isCommand: verb != "fail" || force != nil, in: &preview)
@@ -149,14 +150,16 @@ package struct CommandPreviewer: NodeOperation {
     return preview
   }
 
-  /// Returns the unfit nodes without a vote, if the leader has a fit one to give a vote to.
-  private static func passedOverStandbys(in view: ClusterView) -> [String] {
-    let health = view.observedHealth
-    let candidates = view.state.controlPlane.filter {
-      $0.datastoreRole != .voter && health.observations[$0.id]?.ready == true
+  /// Returns the state and the observation on which every preview rests.
+  package func basis() async throws -> (cluster: Cluster, observation: Observation) {
+    let node = try agent.controlPlane("tell what would happen")
+    let view = await ClusterView.current(on: node, timeout: .milliseconds(250))
+    guard !view.observedHealth.lacksRoles else {
+      throw APIError.timedOut(
+        "\(settings.name) cannot tell what would happen, because it lacks the newest change of "
+          + "roles. Run the command on another control-plane node")
     }
-    let unfit = candidates.filter { health.unhealthyReasons[$0.id] != nil }
-    return unfit.count < candidates.count ? unfit.map(\.name) : []
+    return (view.state, view.observedHealth.observation)
   }
 
   private func simulate(_ verb: String, of target: String, force: Bool?) async throws -> Preview {
@@ -171,54 +174,26 @@ package struct CommandPreviewer: NodeOperation {
       preview.exitCode = .success
       return preview
     }
-    let node = try agent.controlPlane("tell what would happen")
-    let observed = await ClusterView.current(on: node, timeout: .milliseconds(250))
-    let change: WhatIfChange
-    do {
-      change =
-        if verb == "remove", let force {
-          .removeNode(target, forced: force, by: observed.observedHealth.observer)
-        } else {
-          try WhatIfChange([verb, target])
-        }
-    } catch {
-      throw Failure("\(error)", error.exitCode)
-    }
-    let report = observed.report(realAPIServers: false)
-    let rows = report.nodes.rows
-    let contactTimeout = await node.driver.withReplica { $0.options.livenessWindow }
-    let lastCopy =
-      ["leave", "remove", "demote", "fail"].contains(verb)
-      ? LastCopyRisk(of: target, in: observed.state, observed.observedHealth) : nil
-    var unhealthy = Set(report.highAvailability.uncounted)
-    unhealthy.formUnion(Self.passedOverStandbys(in: observed))
-    // The membership decides a removal alone, which may be what the datastore waits for.
-    if verb == "remove", let lastCopy, !lastCopy.isInContact {
-      unhealthy.subtract(lastCopy.unready)
-    }
-    let basis = "as \(settings.name) sees it at index \(observed.state.lastIndex)"
-    var preview = try await withTaskExecutorPreference(globalConcurrentExecutor) { [unhealthy] in
-      do {
-        let finding = try WhatIf(
-          change, on: observed.state,
-          unreachable: Set(rows.filter { $0.agentStatus == .notReady }.map(\.name)),
-          unhealthy: unhealthy,
-          alive: Set(
-            rows.filter {
-              $0.contactAge.map { $0 < contactTimeout }
-                ?? ($0.role == .controlPlane && !$0.hasLongBeenSuspected(at: .now))
-            }.map(\.name)),
-          inContact: Set(rows.filter { $0.agentStatus == .ready }.map(\.name)),
-          basis: basis)
-        return Preview(finding, subject: target)
-      } catch let error as HistoryQueryError {
+    let (cluster, observation) = try await basis()
+    let source = "as \(settings.name) sees it at index \(cluster.lastIndex)"
+    let origin = file.nodeID
+    let finding = try await withTaskExecutorPreference(globalConcurrentExecutor) {
+      do throws(HistoryQueryError) {
+        let change: WhatIfChange =
+          if verb == "remove", let force {
+            .removeNode(target, forced: force, by: origin)
+          } else {
+            try WhatIfChange([verb, target])
+          }
+        return try WhatIf(change, on: cluster, observation: observation, basis: source)
+      } catch {
         throw Failure("\(error)", error.exitCode)
       }
     }
-    if let lastCopy {
-      preview.text += "  \(lastCopy.warning)\n"
-      // The cluster itself holds back a node in contact, unless it leaves without asking.
-      if !lastCopy.isInContact || verb == "fail" { preview.costsAvailability = true }
+    var preview = Preview(finding, subject: target)
+    // The cluster itself holds back a node in contact, unless it leaves without asking.
+    if let lastCopy = finding.lastCopy, !lastCopy.isInContact || verb == "fail" {
+      preview.costsAvailability = true
     }
     return preview
   }

@@ -45,7 +45,7 @@ package struct CommandSubmitter: NodeOperation {
       Result { () throws(Refusal) in
         try replica.cluster.decide(
           request, fingerprint: request.command.fingerprint,
-          at: max(.now, replica.cluster.lastTime), observation: replica.estimatedObservation)
+          at: max(.now, replica.cluster.lastTime), observation: replica.observation)
       }
     }
     return Forecast(estimate).refusal

@@ -56,6 +56,7 @@ extension Cluster {
     if case .recordTrouble = request.command { return decision }
     if case .append(let envelope, _) = decision {
       try requireReaders(of: envelope.event.format, context)
+      if let refusal = lastCopyRefusal(of: envelope.event, observation) { throw refusal }
     }
     return decision
   }
@@ -185,7 +186,7 @@ extension Cluster {
         after.remove(assignment.node)
       }
     }
-    let reachable = context.observation.reachable
+    let reachable = context.observation.nodes(where: \.isReachable)
     guard
       FaultTolerance(voters: Array(after), outgoing: voters, healthy: reachable).hasQuorum
     else { throw .rolesInvalid("too few voters are reachable to commit them") }
@@ -195,11 +196,6 @@ extension Cluster {
   private func suspect(_ id: NodeID, _ context: DecisionContext) throws(Refusal) -> Decision {
     let member = try controlPlaneMember(id)
     if member.isSuspected { return already(lastIndex) }
-    if member.suspicions.count >= Member.suspicionLimit, let first = member.suspicions.first,
-      first > context.clock - .seconds(3600), first <= context.clock
-    {
-      throw .suspectedTooOften(member.name, since: first)
-    }
     return context.accepted(.nodeSuspected(NodeSuspected(node: id)))
   }
 

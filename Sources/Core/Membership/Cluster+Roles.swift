@@ -118,7 +118,7 @@ extension Cluster {
       guard members.controlPlane.count > 1 else {
         throw .lastControlPlane(member.name, dependents: activeCount - 1)
       }
-      guard member.id == leader || context.observation.reachable.contains(member.id) else {
+      guard member.id == leader || context.observation[member.id].isReachable else {
         throw .nodeUnreachable(member.name)
       }
     }

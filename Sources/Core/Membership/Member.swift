@@ -48,7 +48,7 @@ package struct Member: Hashable, Sendable, Identifiable {
   /// The last `certificateLimit` Kubernetes certificates that were signed for it, oldest first.
   package var certificates: [Certificate] = []
 
-  /// How often a node may be suspected within an hour.
+  /// How many suspicions of a node are remembered.
   package static let suspicionLimit = 6
 
   package init(
@@ -76,6 +76,13 @@ package struct Member: Hashable, Sendable, Identifiable {
   package var isSuspected: Bool { suspectedSince != nil }
   /// Whether the node is neither suspected nor lacks entries that it had acknowledged.
   package var isHealthy: Bool { suspectedSince == nil && replicaLostSince == nil }
+
+  /// How many times longer than usual the node must stay in contact before it recovers. The factor
+  /// doubles with the fourth, fifth and sixth suspicion within an hour.
+  package var recoveryFactor: Int {
+    guard let newest = suspicions.last else { return 1 }
+    return 1 << max(0, suspicions.count { newest - $0 < .seconds(3600) } - 3)
+  }
 }
 
 extension Endpoints {

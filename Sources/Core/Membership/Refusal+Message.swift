@@ -37,7 +37,7 @@ extension Refusal: CustomStringConvertible {
       recordMessage
     case .nodeUnknown, .nodeAmbiguous, .alone, .nodeAlive, .replacedNodeAlive, .nodeItself,
       .reasonMissing,
-      .lastControlPlane, .quorumLoss, .noSuccessor, .nodeUnreachable:
+      .lastControlPlane, .quorumLoss, .noSuccessor, .lastCopy, .nodeUnreachable:
       departureMessage
     default: otherMessage
     }
@@ -127,14 +127,13 @@ extension Refusal: CustomStringConvertible {
     case .nodeUnreachable(let name):
       "\(name) does not answer, so it could not take up another role. Bring it back, or, if it is"
         + " gone: muster remove-node \(name)"
-    case .noSuccessor(let name, let candidates):
-      "\(name) holds the last vote that counts, and "
-        + (candidates.isEmpty
-          ? "no other control-plane node could take it"
-          : "\(joinedList(candidates, "and")) \(candidates.count == 1 ? "is" : "are") not ready "
-            + "to take it (not reachable, suspected or not caught up)")
-        + ". Wait until muster status shows a standby without lag, or join another control-plane"
-        + " node"
+    case .noSuccessor(let name, let obstacles):
+      "\(name) holds the last vote that counts, and no other node can take it: "
+        + "\(obstacles.joined(separator: "; ")). Try again once muster status shows a standby"
+        + " without a problem, or join another control-plane node"
+    case .lastCopy(let name, let unready):
+      "\(name) may have the only copy of some Kubernetes objects, because the datastore is not"
+        + " ready on \(joinedList(unready, "and")). To see what it needs: muster recover --dry-run"
     default: ""
     }
   }
@@ -161,8 +160,6 @@ extension Refusal: CustomStringConvertible {
   private var otherMessage: String {
     switch self {
     case .busy(let what): "\(what) is still under way. Try again when it is done"
-    case .suspectedTooOften(let name, let since):
-      "\(name) was suspected \(Member.suspicionLimit) times since \(since.rfc3339)"
     case .rolesInvalid(let why): "these roles cannot be assigned: \(why)"
     case .policyInvalid(let why), .setupRefused(let why): why
     case .notInMaintenance(let name):

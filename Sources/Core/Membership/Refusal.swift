@@ -48,13 +48,14 @@ package enum Refusal: Error, Hashable, Sendable {
   case quorumLoss(String, QuorumLoss)
   /// The node cannot change its role, since it is unreachable.
   case nodeUnreachable(String)
-  /// No other node is eligible to take over the last vote.
-  case noSuccessor(String, candidates: [String])
+  /// No other node can take over the last vote. Each obstacle is a clause about one node.
+  case noSuccessor(String, obstacles: [String])
+  /// The node may have the only copy of some objects, since these datastores are not ready.
+  case lastCopy(String, unready: [String])
 
   // Others.
   /// Another change is in progress. The same request may succeed shortly.
   case busy(String)
-  case suspectedTooOften(String, since: Timestamp)
   case rolesInvalid(String)
   case notInMaintenance(String)
   /// The change would make the policy invalid.
@@ -108,11 +109,12 @@ package enum Refusal: Error, Hashable, Sendable {
       .certificateRefused, .nodeUnknown, .nodeAmbiguous, .versionTooOld, .setupRefused:
       .refused
     case .nodeUnreachable: .unreachable
-    case .nodeAlive, .replacedNodeAlive, .nodeItself, .lastControlPlane, .quorumLoss, .noSuccessor:
+    case .nodeAlive, .replacedNodeAlive, .nodeItself, .lastControlPlane, .quorumLoss, .noSuccessor,
+      .lastCopy:
       .dangerous
     case .reasonMissing, .tokenInvalid, .requestInvalid, .policyInvalid: .usage
     case .busy: .timedOut
-    case .alone, .notInMaintenance, .suspectedTooOften, .rolesInvalid, .notFormed, .commandReused,
+    case .alone, .notInMaintenance, .rolesInvalid, .notFormed, .commandReused,
       .commandForgotten,
       .commandFromFuture:
       .failed
@@ -144,11 +146,10 @@ package enum Refusal: Error, Hashable, Sendable {
     case .nodeItself: "node-itself"
     case .reasonMissing: "reason-missing"
     case .lastControlPlane: "last-control-plane"
-    case .quorumLoss: "quorum-loss"
+    case .quorumLoss, .lastCopy: "quorum-loss"
     case .noSuccessor: "no-successor"
     case .nodeUnreachable: "node-unreachable"
     case .busy: "busy"
-    case .suspectedTooOften: "suspected-too-often"
     case .rolesInvalid: "roles-invalid"
     case .policyInvalid: "policy-invalid"
     case .notInMaintenance: "not-in-maintenance"

@@ -19,7 +19,7 @@ package struct RoleAssigned: Hashable, Sendable {
     case shortage = 2
     /// There are more voters or standbys than the policy wants.
     case surplus = 3
-    /// A suspected node's vote moves to another node.
+    /// A vote moves from a node that is suspected, stays unfit or stops.
     case replaced = 4
     /// A vote moves to another failure domain.
     case spread = 5

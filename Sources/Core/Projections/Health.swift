@@ -169,8 +169,10 @@ extension HealthFacts {
   /// The names of the voters that the assertion `voters` reports.
   private var missingVoters: [String] {
     guard observedHealth.hasLeader, unobservedNodes == nil else { return [] }
-    return Set(cluster.voters + cluster.outgoingVoters).subtracting(observedHealth.healthyVoters)
-      .sorted().map { cluster.name(of: $0) }
+    return Set(cluster.voters + cluster.outgoingVoters).filter {
+      observedHealth.observation[$0] != .fit
+    }
+    .sorted().map { cluster.name(of: $0) }
   }
 
   /// The names of the nodes that did not answer. The assertion `voters` or `applied` reports them.
@@ -254,13 +256,7 @@ extension HealthFacts {
       return (false, "unknown without a leader")
     }
     if let names = unobservedNodes { return (false, "unknown, \(names)") }
-    let ready = Set(observedHealth.observations.filter(\.value.ready).keys).union([
-      observedHealth.observer, leader,
-    ])
-    let healthy = observedHealth.healthyVoters
-    let next = RolePolicy.next(
-      cluster, leader: leader,
-      observation: Observation(reachable: ready, caughtUp: healthy, alive: ready))
+    let next = RolePolicy.next(cluster, leader: leader, observation: observedHealth.observation)
     guard let next else {
       let count = cluster.voters.count
       return (true, "\(counted(count, "voter")), \(cluster.nodes(.standby).count) standby")

@@ -6,8 +6,8 @@
 package import Membership
 import PlainText
 
-/// Whether the cluster survives the next failure, and which failures it would not survive. Names
-/// are in the order of joining.
+/// A `Verdict` in words: whether the cluster survives the next failure, and which failures it would
+/// not survive. Names are in the order of joining.
 package struct HighAvailability: Hashable, Sendable {
   /// What the log or the observation supports.
   package struct Assessment: Hashable, Sendable {
@@ -38,10 +38,11 @@ package struct HighAvailability: Hashable, Sendable {
     package var isCritical: Bool
   }
 
-  package var isHighlyAvailable: Bool
+  package let verdict: Verdict
+  package var isHighlyAvailable: Bool { verdict.isHighlyAvailable }
   /// How many more nodes, whichever they are, may fail without stopping the cluster.
-  package var canLose: Int
-  package var quorumHeld: Bool
+  package var canLose: Int { verdict.canLose }
+  package var quorumHeld: Bool { verdict.quorumHeld }
   package var recorded: Assessment
   package var observed: Observed?
   /// The voters whose loss alone would stop the cluster.
@@ -61,36 +62,31 @@ package struct HighAvailability: Hashable, Sendable {
   /// Judges the log and, if given, what the answering node observes.
   package init(_ cluster: Cluster, observedHealth health: ObservedHealth? = nil) {
     let summary = VoterSummary(cluster)
-    recorded = summary.verdict(cluster.healthyVoters)
-    var healthy = cluster.healthyVoters
-    var acknowledging = healthy
-    if let health {
-      let observedVoters = health.countedVoters
-      observed = Observed(
-        verdict: summary.verdict(observedVoters), by: cluster.name(of: health.observer),
-        age: health.age, hasLeader: health.hasLeader)
-      healthy.formUnion(cluster.certainlyAlive(for: health))
-      healthy.formIntersection(observedVoters)
-      acknowledging = health.hasLeader ? observedVoters.union(health.acknowledgingNodes) : []
+    let byLog = Verdict(cluster, Observation(recorded: cluster))
+    let verdict = health.map { Verdict(cluster, $0.observation) } ?? byLog
+    self.verdict = verdict
+    recorded = summary.assessment(byLog.counted)
+    observed = health.map { health in
+      let fit = FaultTolerance(
+        voters: summary.voters, outgoing: summary.outgoing,
+        healthy: health.observation.nodes { $0 == .fit })
+      return Observed(
+        verdict: summary.assessment(fit), by: cluster.name(of: health.observer), age: health.age,
+        hasLeader: health.hasLeader)
     }
-    let both = summary.verdict(healthy)
-    isHighlyAvailable = both.isHighlyAvailable
-    canLose = both.canLose
-    quorumHeld = summary.tolerance(acknowledging).hasQuorum
-    let tolerance = summary.tolerance(healthy)
-    critical = summary.names(
-      (both.quorumHeld ? tolerance : summary.tolerance(acknowledging)).critical)
-    uncounted = summary.uncounted(tolerance)
-    unobserved = summary.names(
-      cluster.healthyVoters.intersection(health?.unobserved ?? []).subtracting(healthy).sorted())
-    domains = summary.domains(tolerance)
+    critical = summary.names(verdict.critical)
+    uncounted = summary.names(verdict.uncounted)
+    unobserved = summary.names(verdict.unobserved)
+    domains = summary.domains(verdict.counted)
     sentence =
       if health?.hasLeader == false {
         "can lose: unknown, no contact to a leader"
+      } else if let health, health.lacksRoles {
+        "can lose: unknown, \(cluster.name(of: health.observer)) lacks the newest change of roles"
       } else if !unobserved.isEmpty {
         "can lose: unknown, \(notHeardFrom(unobserved))"
       } else {
-        summary.sentence(tolerance, quorumHeld: quorumHeld)
+        summary.sentence(verdict)
       }
     if cluster.controlPlane.count >= 3, cluster.policy.voters >= 3, canLose == 0, unobserved.isEmpty
     {
@@ -100,38 +96,12 @@ package struct HighAvailability: Hashable, Sendable {
   }
 }
 
-extension Cluster {
-  /// Returns the node that is certainly alive: the leader, which a majority answered, or without a
-  /// leader the observer. Leaders of older releases do not record their own recovery.
-  fileprivate func certainlyAlive(for observedHealth: ObservedHealth) -> Set<NodeID> {
-    let alive = observedHealth.hasLeader ? leader : observedHealth.observer
-    return Set([alive].compactMap { $0 }.filter { node($0)?.replicaLostSince == nil })
-  }
-}
-
-extension ObservedHealth {
-  /// The voters that count for the observer; without a leader, only the observer itself.
-  fileprivate var countedVoters: Set<NodeID> {
-    hasLeader ? healthyVoters : healthyVoters.intersection([observer])
-  }
-
-  /// The nodes that can acknowledge events, even if they do not count yet. Those that are not
-  /// observed yet may be well.
-  fileprivate var acknowledgingNodes: Set<NodeID> {
-    let answering = observations.filter { $0.value.ready && unhealthyReasons[$0.key] == nil }
-    let lackDatastore = unhealthyReasons.filter {
-      $0.value == .datastore && observations[$0.key]?.ready != false
-    }
-    return unobserved.union(answering.keys).union(lackDatastore.keys)
-  }
-}
-
 extension HighAvailability {
   /// Returns what the log alone supports, without the texts: cheaper for many states.
   package static func recorded(_ cluster: Cluster) -> (verdict: Assessment, critical: [String]) {
     let summary = VoterSummary(cluster)
-    let healthy = cluster.healthyVoters
-    return (summary.verdict(healthy), summary.names(summary.tolerance(healthy).critical))
+    let counted = Verdict(cluster, Observation(recorded: cluster)).counted
+    return (summary.assessment(counted), summary.names(counted.critical))
   }
 }
 
@@ -140,7 +110,7 @@ func notHeardFrom(_ names: [String]) -> String {
   "\(joinedList(names, "and")) \(names.count == 1 ? "was" : "were") not heard from yet"
 }
 
-/// Judges and describes the voters of one state.
+/// Describes the voters of one state.
 private struct VoterSummary {
   let cluster: Cluster
   let voters: [NodeID]
@@ -152,13 +122,8 @@ private struct VoterSummary {
     outgoing = cluster.outgoingVoters
   }
 
-  func tolerance(_ healthy: Set<NodeID>) -> FaultTolerance {
-    FaultTolerance(voters: voters, outgoing: outgoing, healthy: healthy)
-  }
-
-  func verdict(_ healthy: Set<NodeID>) -> HighAvailability.Assessment {
-    let tolerance = tolerance(healthy)
-    return HighAvailability.Assessment(
+  func assessment(_ tolerance: FaultTolerance) -> HighAvailability.Assessment {
+    HighAvailability.Assessment(
       isHighlyAvailable: voters.count >= 3 && tolerance.canLose >= 1,
       canLose: tolerance.canLose, quorumHeld: tolerance.hasQuorum,
       healthy: names(tolerance.healthy))
@@ -179,15 +144,13 @@ private struct VoterSummary {
       + " (\(advice))"
   }
 
-  func uncounted(_ tolerance: FaultTolerance) -> [String] {
-    names(Set(voters + outgoing).subtracting(tolerance.healthy).sorted())
-  }
-
-  func sentence(_ tolerance: FaultTolerance, quorumHeld: Bool) -> String {
+  func sentence(_ verdict: Verdict) -> String {
+    let tolerance = verdict.counted
+    let quorumHeld = verdict.quorumHeld
     // Too few voters count, but enough of them still acknowledge events.
     let isWeak = quorumHeld && !tolerance.hasQuorum
     var parts = [isWeak ? "can lose: 0 more nodes" : lossSentence(tolerance)]
-    let lost = uncounted(tolerance)
+    let lost = names(verdict.uncounted)
     if !lost.isEmpty, quorumHeld {
       parts.append("\(joinedList(lost, "and")) \(lost.count == 1 ? "does" : "do") not count now")
     }

@@ -7,22 +7,19 @@ package struct LastCopyRisk: Equatable, Sendable {
   private let name: String
   package let isInContact: Bool
   /// The other nodes that are in contact.
-  package let unready: [String]
+  private let unready: [String]
 
   /// Returns nil if another node has the objects, or none is in contact.
-  package init?(of target: String, in cluster: Cluster, _ health: ObservedHealth) {
-    guard cluster.datastore != nil, health.hasLeader, let member = cluster.node(matching: target),
+  package init?(of node: NodeID, in cluster: Cluster, _ observation: Observation) {
+    guard cluster.datastore != nil, observation.hasLeader, let member = cluster.node(node),
       member.datastoreRole != nil
     else { return nil }
-    func isPresent(_ id: NodeID) -> Bool {
-      id == health.observer || health.observations[id]?.ready == true
-    }
-    let others = cluster.controlPlane.filter { $0.id != member.id && isPresent($0.id) }
-    guard !others.isEmpty, others.allSatisfy({ health.unhealthyReasons[$0.id] != nil }) else {
+    let others = cluster.controlPlane.filter { $0.id != node && observation[$0.id] < .silent }
+    guard !others.isEmpty, !others.contains(where: { observation[$0.id].acknowledgesWrites }) else {
       return nil
     }
     name = member.name
-    isInContact = isPresent(member.id)
+    isInContact = observation[node] < .silent
     unready = others.map(\.name)
   }
 

@@ -10,23 +10,21 @@ struct NextStep {
   private let cluster: Cluster
   private let availability: HighAvailability
   private let nodes: NodeTable
-  private let unhealthyReasons: [NodeID: UnhealthyReason]
+  private let health: ObservedHealth
   private let now: Timestamp
 
   /// The time without contact after which a node may be removed or replaced.
   fileprivate static let removalDelay = Duration.seconds(30)
 
-  /// - Parameters:
-  ///   - unhealthyReasons: why nodes do not count, where that is known.
-  ///   - now: the reference time for ages.
+  /// - Parameter now: the reference time for ages.
   init(
     _ cluster: Cluster, _ availability: HighAvailability, _ nodes: NodeTable,
-    _ unhealthyReasons: [NodeID: UnhealthyReason], now: Timestamp
+    _ health: ObservedHealth, now: Timestamp
   ) {
     self.cluster = cluster
     self.availability = availability
     self.nodes = nodes
-    self.unhealthyReasons = unhealthyReasons
+    self.health = health
     self.now = now
   }
 
@@ -42,7 +40,8 @@ struct NextStep {
     let lost = nodes.rows.filter {
       availability.uncounted.contains($0.name) && !away.contains($0.name)
     }
-    if let full = lost.first(where: { unhealthyReasons[$0.id] == .disk && !isOutOfContact($0) }) {
+    if let full = lost.first(where: { health.observation[$0.id] == .stalled && !isOutOfContact($0) }
+    ) {
       return "make room on the disk of \(full.name) (muster doctor there says where)"
     }
     let gone = lost.filter { isOutOfContact($0) }
@@ -53,7 +52,7 @@ struct NextStep {
     // report may itself be a second old.
     let unreachable = nodes.rows.filter {
       $0.state != .joining && $0.state != .left && $0.state != .maintenance
-        && ($0.agentStatus == .notReady || unhealthyReasons[$0.id] == .link)
+        && ($0.agentStatus == .notReady || isLinkClosed($0))
     }
     if !unreachable.isEmpty { return removalAdvice(for: unreachable) }
     if let advice = kubernetesAdvice { return advice }
@@ -77,7 +76,11 @@ struct NextStep {
     if row.state == .joining { return false }
     let isOverdue =
       row.role == .controlPlane && (row.contactAge ?? .zero) >= NodeProblem.contactTimeout
-    return row.agentStatus == .notReady || isOverdue || unhealthyReasons[row.id] == .link
+    return row.agentStatus == .notReady || isOverdue || isLinkClosed(row)
+  }
+
+  private func isLinkClosed(_ row: NodeRow) -> Bool {
+    health.observations[row.id]?.isLinkClosed == true
   }
 
   /// Whether the node has been out of contact for so long that it counts as dead.

@@ -98,17 +98,16 @@ package struct NodeProblem: Hashable, Sendable {
     -> String?
   {
     // A new node without a role is still joining.
-    guard !health.healthyVoters.contains(member.id), !health.unobserved.contains(member.id),
-      member.datastoreRole != nil || member.isSuspected
+    let fitness = health.observation[member.id]
+    guard fitness != .fit, fitness != .unknown, member.datastoreRole != nil || member.isSuspected
     else { return nil }
-    let reason = health.unhealthyReasons[member.id]
     // A former worker without a vote is still fetching the log.
-    if reason == .forgotten, member.datastoreRole != .voter, member.replicaLostSince == nil,
+    if fitness == .abstaining, member.datastoreRole != .voter, member.replicaLostSince == nil,
       !member.isSuspected
     {
       return nil
     }
-    if member.id == health.observer { return words(reason) }
+    if member.id == health.observer { return words(fitness) }
     guard let observation = health.observations[member.id] else {
       return "no contact since the last election"
     }
@@ -116,25 +115,26 @@ package struct NodeProblem: Hashable, Sendable {
       let age = observation.contactAge.map { " for \(Age($0).precise)" }
       return "no contact\(age ?? "")"
     }
-    if reason == .link {
+    if observation.isLinkClosed {
       let age = observation.contactAge.map {
         ", last heard from \(Age($0).precise) ago"
       }
-      return words(.link) + (age ?? "")
+      return words(.unlinked) + (age ?? "")
     }
-    if reason == nil, let index = observation.index, last > index, last - index > lagLimit {
+    if fitness == .behind, let index = observation.index, last > index, last - index > lagLimit {
       return "in contact, \(last - index) entries behind"
     }
-    return "in contact, but \(words(reason))"
+    return "in contact, but \(words(fitness))"
   }
 
-  private static func words(_ reason: UnhealthyReason?) -> String {
-    switch reason {
-    case .disk: "its disk takes no writes"
-    case .forgotten: "it still lacks events that it had acknowledged"
-    case .link: "its link closed"
-    case .datastore: "it does not count in the datastore"
-    case nil: "it does not count yet"
+  private static func words(_ fitness: Fitness) -> String {
+    switch fitness {
+    case .stalled: "its disk takes no writes"
+    case .slow: "its disk is far too slow"
+    case .abstaining: "it still lacks events that it had acknowledged"
+    case .unlinked: "its link closed"
+    case .noDatastore: "it does not count in the datastore"
+    case .fit, .behind, .silent, .unknown: "it does not count yet"
     }
   }
 }

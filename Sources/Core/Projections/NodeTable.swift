@@ -105,7 +105,7 @@ package struct NodeTable: Hashable, Sendable {
       let isInContact = member.isActive && (status == .ready || member.record.isKeyless)
       let node = isInContact ? health?.kubernetes?.status(of: member) : nil
       var state = NodeTable.state(
-        member, status: health?.unhealthyReasons[member.id] == .link ? .notReady : status,
+        member, status: health?.observations[member.id]?.isLinkClosed == true ? .notReady : status,
         isNew: isNew, cluster)
       if let node, state == .ready || state == .unknown {
         state = node.status == .ready ? .ready : node.status == .notReady ? .notReady : .unknown

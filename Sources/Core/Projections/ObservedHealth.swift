@@ -3,7 +3,7 @@
 
 package import Membership
 
-/// What the answering node observes of the cluster.
+/// What the answering node observes of the cluster: the `Observation`, and details for reports.
 package struct ObservedHealth: Hashable, Sendable {
   /// What is observed of one node.
   package struct NodeObservation: Hashable, Sendable {
@@ -13,7 +13,13 @@ package struct ObservedHealth: Hashable, Sendable {
     package var contactAge: Duration?
     /// The last log index that it is known to have; nil if unknown, as for workers.
     package var index: UInt64?
-    package init(ready: Bool, contactAge: Duration? = nil, index: UInt64? = nil) {
+    /// Whether it has not answered since its link closed, however recent its last contact is.
+    package var isLinkClosed: Bool
+
+    package init(
+      ready: Bool, contactAge: Duration? = nil, index: UInt64? = nil, isLinkClosed: Bool = false
+    ) {
+      self.isLinkClosed = isLinkClosed
       self.ready = ready
       self.contactAge = contactAge
       self.index = index
@@ -22,20 +28,12 @@ package struct ObservedHealth: Hashable, Sendable {
 
   /// The observing node.
   package var observer: NodeID
-  /// Whether the observer heard from a leader within two election timeouts. A leader must have
-  /// heard from a quorum.
-  package var hasLeader: Bool
-  /// The voters, of both halves of a joint configuration, that are in contact, caught up and able
-  /// to write.
-  package var healthyVoters: Set<NodeID>
-  /// What is observed of the other nodes. The observer itself may be missing.
+  /// The fitness of the control-plane nodes, the observer included.
+  package var observation: Observation
+  /// The contacts with the other nodes. The observer itself may be missing.
   package var observations: [NodeID: NodeObservation]
-  /// Control-plane nodes that are not observed yet: the leader is new, or has sent no report here
-  /// yet. They count neither as healthy nor as unreachable.
-  package var unobserved: Set<NodeID>
-  /// Why control-plane nodes, the observer included, do not count; plain loss of contact is not
-  /// listed.
-  package var unhealthyReasons: [NodeID: UnhealthyReason]
+  /// Whether the observer lacks the newest change of roles, so that it cannot judge the others.
+  package var lacksRoles = false
   /// The age of these observations.
   package var age: Duration
   /// Why no leader is elected; nil if there is one, or if nodes are simply unreachable.
@@ -44,19 +42,20 @@ package struct ObservedHealth: Hashable, Sendable {
   package var kubernetes: ObservedKubernetes?
 
   package init(
-    observer: NodeID, hasLeader: Bool, healthyVoters: Set<NodeID>,
-    observations: [NodeID: NodeObservation] = [:],
-    unobserved: Set<NodeID> = [], unhealthyReasons: [NodeID: UnhealthyReason] = [:],
-    age: Duration = .zero,
-    stalledElection: StalledElection? = nil
+    observer: NodeID, observation: Observation, observations: [NodeID: NodeObservation] = [:],
+    age: Duration = .zero, stalledElection: StalledElection? = nil
   ) {
     self.observer = observer
-    self.hasLeader = hasLeader
-    self.healthyVoters = healthyVoters
+    self.observation = observation
     self.observations = observations
-    self.unobserved = unobserved
-    self.unhealthyReasons = unhealthyReasons
     self.age = age
     self.stalledElection = stalledElection
   }
+
+  /// Whether the observer heard from a leader within two election timeouts. A leader must have
+  /// heard from a quorum.
+  package var hasLeader: Bool { observation.hasLeader }
+
+  /// The control-plane nodes that are not observed yet. They are neither fit nor unreachable.
+  package var unobserved: Set<NodeID> { observation.nodes { $0 == .unknown } }
 }

@@ -37,8 +37,8 @@ package struct RolloutView: Sendable {
     guard isInContact(member) else { return "\(member.name) is out of contact" }
     guard member.isControlPlane, !rollout.plan.isForced else { return nil }
     if step.component == nil {
-      let healthy = health?.healthyVoters ?? cluster.healthyVoters
-      if let voter = cluster.voters.first(where: { $0 != member.id && !healthy.contains($0) }) {
+      let observation = health?.observation ?? Observation(recorded: cluster)
+      if let voter = cluster.voters.first(where: { $0 != member.id && observation[$0] != .fit }) {
         return "the voter \(cluster.name(of: voter)) is not healthy"
       }
     }

@@ -126,7 +126,7 @@ package struct StatusReport: Hashable, Sendable {
       nodes.markStarting(in: state, now: now, roleChanges: roleChanges)
       next =
         health.stalledElection?.remedy(in: state)
-        ?? NextStep(state, highAvailability, nodes, health.unhealthyReasons, now: now).advice
+        ?? NextStep(state, highAvailability, nodes, health, now: now).advice
       let ahead = state.lastTime - now
       timeAhead = ahead > StatusReport.timeAheadLimit ? ahead : nil
     }

@@ -1,56 +1,127 @@
 // What happens to a node's vote and leadership when it enters or leaves maintenance.
 
+package import Basics
 package import Membership
+import PlainText
 
 /// What an operator needs to know before switching off a node.
 package struct VoteHandover: Hashable, Sendable {
-  /// Whether the handover is complete; if not, vote or leadership may still move.
-  package var isDone: Bool
-  /// One sentence for the operator.
-  package var sentence: String
+  /// How far the handover has come.
+  package enum Outcome: Sendable {
+    /// Nothing is left to do. A node in maintenance may be switched off.
+    case done
+    /// The vote or the leadership is still moving.
+    case underWay
+    /// The cluster would stop without the node, although it has other control-plane nodes.
+    case indispensable
+  }
 
-  package init(_ member: Member, _ cluster: Cluster, leader: NodeID?) {
+  package private(set) var outcome = Outcome.done
+  /// Whether a node that becomes fit within moments could still lead to a better result.
+  package private(set) var mayImprove = false
+  /// One sentence for the operator.
+  package private(set) var sentence = ""
+
+  /// The exit code of a command that ends with this result.
+  package var exitCode: ExitStatus {
+    switch outcome {
+    case .done: .success
+    case .underWay: .timedOut
+    case .indispensable: .dangerous
+    }
+  }
+
+  package init(_ member: Member, _ cluster: Cluster, _ observation: Observation) {
+    if !member.isControlPlane {
+      sentence = "\(member.name) is a worker: it holds no vote"
+    } else if member.maintenance == nil {
+      judgeReturn(of: member, cluster)
+    } else if let step = Self.pendingStep(for: member, cluster, observation) {
+      outcome = .underWay
+      sentence =
+        "do not switch off \(member.name) yet: \(step). To wait again, repeat the command; to see "
+        + "what is missing: muster status"
+    } else {
+      judgeAbsence(of: member, cluster, observation)
+    }
+  }
+
+  /// Returns what the cluster still does before it can spare a node; nil if nothing is left.
+  private static func pendingStep(
+    for member: Member, _ cluster: Cluster, _ observation: Observation
+  )
+    -> String?
+  {
+    if cluster.joint != nil { return "the voters are still changing" }
+    guard observation.hasLeader, let leader = cluster.leader else { return "no leader is known" }
+    if !Verdict(cluster, observation).unobserved.isEmpty { return "not all voters were heard from" }
+    if RolePolicy.next(cluster, leader: leader, observation: observation)?.joint == true {
+      return "the voters are about to change"
+    }
+    guard leader == member.id,
+      let successor = RolePolicy.successor(cluster, leader: leader, observation: observation),
+      RolePolicy.shouldTransferLeadership(
+        cluster, leader: leader, to: successor, observation: observation)
+    else { return nil }
+    return "it still leads"
+  }
+
+  private mutating func judgeReturn(of member: Member, _ cluster: Cluster) {
     let name = member.name
-    let votes = member.datastoreRole == .voter
-    let isSettled = cluster.joint == nil
-    guard member.isControlPlane else {
-      isDone = true
-      sentence = "\(name) is a worker: it holds no vote"
-      return
-    }
-    guard member.maintenance != nil else {
-      isDone = isSettled && member.voteLentTo == nil
+    if cluster.joint != nil {
+      outcome = .underWay
+      sentence = "the voters are still changing. To see what is missing: muster status"
+    } else if let borrower = member.voteLentTo {
+      mayImprove = true
       sentence =
-        member.voteLentTo.map { successor in
-          "\(name) has no vote yet: \(cluster.name(of: successor)) still votes in its place;"
-            + " the vote returns once \(name) is in contact and caught up"
-        } ?? (votes ? "\(name) votes" : "\(name) is a \(member.datastoreRole?.name ?? "newcomer")")
-      return
+        "\(name) has no vote yet: \(cluster.name(of: borrower)) still votes in its place;"
+        + " the vote returns once \(name) is in contact and caught up"
+    } else {
+      let role = member.datastoreRole
+      sentence = role == .voter ? "\(name) votes" : "\(name) is a \(role?.name ?? "newcomer")"
     }
-    // If no other node can take the vote, it stays, and there is nothing to wait for.
-    let hasSuccessor = cluster.controlPlane.contains {
-      $0.id != member.id && $0.datastoreRole != .voter && $0.maintenance == nil
-    }
-    isDone = isSettled && !(votes && hasSuccessor) && leader != member.id
-    if !votes {
+  }
+
+  private mutating func judgeAbsence(
+    of member: Member, _ cluster: Cluster, _ observation: Observation
+  ) {
+    let name = member.name
+    let others = cluster.controlPlane.filter { $0.id != member.id }
+    guard others.isEmpty || Verdict(cluster, observation.without([member.id])).takesWrites else {
+      outcome = .indispensable
+      mayImprove = true
+      let obstacles = others.compactMap { other in
+        let state =
+          observation[other.id].problem ?? other.maintenance.map { _ in "is in maintenance" }
+        return state.map { "\(other.name) \($0)" }
+      }
+      let reason =
+        obstacles.isEmpty ? "no other node can take its vote" : joinedList(obstacles, "and")
       sentence =
-        "\(name) may be switched off: "
-        + (member.voteLentTo.map { "\(cluster.name(of: $0)) votes in its place" }
-          ?? "it holds no vote")
+        "do not switch off \(name): the cluster takes no writes without it, because \(reason). To "
+        + "end its maintenance: muster maintenance exit \(name)"
       return
     }
-    let remaining = FaultTolerance(
-      voters: cluster.voters, outgoing: cluster.outgoingVoters,
-      healthy: cluster.healthyVoters.filter { cluster.node($0)?.maintenance == nil })
+    guard member.datastoreRole == .voter else {
+      let borrower = member.voteLentTo.map { "\(cluster.name(of: $0)) votes in its place" }
+      sentence = "\(name) may be switched off: \(borrower ?? "it holds no vote")"
+      return
+    }
+    let leads = cluster.leader == member.id
+    mayImprove =
+      leads && !others.isEmpty
+      || others.contains { $0.datastoreRole != .voter && $0.maintenance == nil }
+    let away = cluster.controlPlane.filter { $0.maintenance != nil }.map(\.id)
+    let rest = Verdict(cluster, observation.without(away))
     let cost =
-      !remaining.hasQuorum
-      ? "if all nodes in maintenance are switched off, the cluster stops"
-      : remaining.canLose == 0
-        ? "while it is off, not one more node can be lost"
-        : "while it is off, \(remaining.canLose) more can be lost"
+      if !rest.takesWrites {
+        "if all nodes in maintenance are switched off, the cluster stops"
+      } else if rest.canLose == 0 {
+        "while it is off, not one more node can be lost"
+      } else {
+        "while it is off, \(rest.canLose) more can be lost"
+      }
     sentence =
-      "\(name) keeps its vote"
-      + (leader == member.id ? " and leads" : "")
-      + ": no other node in contact and caught up can take it; \(cost)"
+      "\(name) keeps its vote\(leads ? " and leads" : ""): no fit node can take it; \(cost)"
   }
 }

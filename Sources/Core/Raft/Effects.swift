@@ -24,6 +24,8 @@ public struct AppendJob: Sendable, Equatable {
 /// meanwhile (the ABA problem of asynchronous appends).
 public struct AppendAck: Sendable, Equatable {
   package let term: Term
+  /// The vote in `term` that this job proves durable.
+  package var vote: PeerID = 0
   /// The last entry that this job proves durable; 0 if all were durable before.
   package let lastIndex: Index
   package let lastTerm: Term

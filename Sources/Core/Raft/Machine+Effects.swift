@@ -61,11 +61,12 @@ extension Machine {
     return AppendJob(
       entries: entries, hardState: new == old ? nil : new, snapshot: snapshot, mustSync: mustSync,
       released: outbox.held.drain(),
-      ack: AppendAck(term: term, log: log, snapshotIndex: snapshot?.index ?? 0, outbox: &outbox))
+      ack: AppendAck(state: new, log: log, snapshotIndex: snapshot?.index ?? 0, outbox: &outbox))
   }
 
   /// Records that an append job is durable.
   mutating func appended(_ ack: AppendAck) throws(Rejection) {
+    noteStoredVote(of: ack)
     // The node's own pre-vote can begin a new term, which voids the ack's entry.
     for message in ack.toSelf { try deliver(message) }
     log.markDurable(by: ack, in: term)
@@ -131,10 +132,13 @@ extension AppendAck {
   ///
   /// The host stores jobs in order, so this ack vouches for the entries of earlier jobs, too. Their
   /// own acks may be void by the time they return.
-  fileprivate init(term: Term, log: borrowing LogView, snapshotIndex: Index, outbox: inout Outbox) {
+  fileprivate init(
+    state: HardState, log: borrowing LogView, snapshotIndex: Index, outbox: inout Outbox
+  ) {
     let isDurable = log.durableIndex == log.lastIndex
     self.init(
-      term: term, lastIndex: isDurable ? 0 : log.lastIndex, lastTerm: isDurable ? 0 : log.lastTerm,
+      term: state.term, vote: state.vote, lastIndex: isDurable ? 0 : log.lastIndex,
+      lastTerm: isDurable ? 0 : log.lastTerm,
       snapshotIndex: snapshotIndex, toSelf: outbox.toSelf.drain(),
       positions: outbox.positions.drain())
   }

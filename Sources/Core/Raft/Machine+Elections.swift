@@ -8,6 +8,7 @@ extension Machine {
   mutating func seekLeadership(isTransfer: Bool = false) {
     guard !roleState.isLeader, mayCampaign, verifyConfigurationIsCurrent(), term < Message.limit - 1
     else { return }
+    guard isTransfer || !isStoringVote else { return leader = nil }
     open(VoteTally(isPreVote: options.preVote && !isTransfer), isTransfer: isTransfer)
   }
 
@@ -32,12 +33,16 @@ extension Machine {
       leader = nil
     } else {
       term = soughtTerm
-      vote = id
+      cast(voteFor: id)
       assume(.candidate(tally))
     }
     let request = Message.Vote(
       isPreVote: tally.isPreVote, lastIndex: log.lastIndex, lastTerm: log.lastTerm,
       isTransfer: isTransfer)
+    if options.toleratesSlowDisks, !tally.isPreVote {
+      candidacy = Candidacy(
+        request, among: tally.participants, at: now.monotonic, timeout: options.electionTimeout)
+    }
     // The own vote is a message, too, because it counts only once it is durable.
     let ownVote = Message.VoteResponse(isPreVote: tally.isPreVote)
     for peer in tally.participants ?? configuration.allVoters {
@@ -47,6 +52,9 @@ extension Machine {
 
   /// Counts a response that belongs to the open round, and acts on the count.
   mutating func count(_ response: Message.VoteResponse, from peer: PeerID, abstains: Bool) {
+    if options.toleratesSlowDisks, !response.isPreVote, !response.rejected {
+      return countGrant(response, from: peer, abstains: abstains)
+    }
     guard case .candidate(var tally) = roleState, tally.isPreVote == response.isPreVote,
       response.rejected || !abstains || tally.isUnanimous
     else { return }
@@ -60,7 +68,7 @@ extension Machine {
     if response.rejected, !tally.isPreVote, !tally.isUnanimous { retryElectionSoon() }
   }
 
-  private mutating func lead() {
+  mutating func lead() {
     var state = LeaderState(
       options: options, term: term, configuration: configuration, lastIndex: log.lastIndex,
       now: now.monotonic)
@@ -75,6 +83,7 @@ extension Machine {
     let candidateLags = log.isAhead(ofIndex: request.lastIndex, term: request.lastTerm)
     let grants = !candidateLags && isFree(toGrant: request, from: candidate, for: soughtTerm)
     var response = Message.VoteResponse(isPreVote: request.isPreVote, rejected: !grants)
+    response.round = request.round
     if options.sendsCommitToCandidates, candidateLags || request.isUnanimous,
       let commitTerm = log.term(at: log.committed)
     {
@@ -86,8 +95,18 @@ extension Machine {
     if request.isUnanimous {
       unanimousVote = UnanimousVote(candidate: candidate, term: soughtTerm)
     } else if !request.isPreVote {
-      vote = candidate
-      restartElectionTimer()
+      // A candidate that repeats its request, but hears no response, must not hold up others.
+      if request.round == nil || vote != candidate { restartElectionTimer() }
+      cast(voteFor: candidate)
+    }
+  }
+
+  /// Gives a candidate this node's vote in the current term.
+  private mutating func cast(voteFor candidate: PeerID) {
+    vote = candidate
+    if options.toleratesSlowDisks, unanimousVote == UnanimousVote(candidate: candidate, term: term)
+    {
+      castUnanimousVote = unanimousVote
     }
   }
 
@@ -96,9 +115,7 @@ extension Machine {
     toGrant request: Message.Vote, from candidate: PeerID, for soughtTerm: Term
   ) -> Bool {
     if request.isUnanimous { return soughtTerm > term && !hasLeaderContact }
-    guard !abstains || unanimousVote == UnanimousVote(candidate: candidate, term: soughtTerm) else {
-      return false
-    }
+    guard !abstains || hasAgreedUnanimously(to: candidate, in: soughtTerm) else { return false }
     // Only a pre-vote can be ahead of this node, which has promised nothing for that term.
     if soughtTerm > term { return true }
     return vote == 0 ? leader == nil : vote == candidate

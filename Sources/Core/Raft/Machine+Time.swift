@@ -21,13 +21,17 @@ extension Machine {
   /// Enters a role with a fresh timer.
   mutating func assume(_ role: RoleState) {
     roleState = role
+    candidacy = nil
     leader = role.isLeader ? id : nil
     restartElectionTimer()
     drawCampaignWait()
   }
 
   mutating func tick() {
-    guard roleState.isLeader else { return campaignIfDue() }
+    guard roleState.isLeader else {
+      repeatVoteRequestIfDue()
+      return campaignIfDue()
+    }
     if now.monotonic >= timeoutEnd {
       restartElectionTimer()
       if roleState.withLeader({ $0.renew() }) == false { return stepDown() }
@@ -50,7 +54,7 @@ extension Machine {
       self.campaignSchedule = nextSchedule(after: schedule)
     } else if now.monotonic >= timeoutEnd {
       // A majority granted the pre-vote, so it is alive, but its votes are late.
-      if role == .candidate { noteSilence(since: electionTimerStart) }
+      if role == .candidate, !isStoringVote { noteSilence(since: electionTimerStart) }
       restartElectionTimer()
     } else {
       return

@@ -24,7 +24,7 @@ extension Machine {
   ///     still be a majority.
   ///   - others: Members that this log may not know yet. They must agree as well.
   mutating func campaignUnanimously(missing: [PeerID], others: [PeerID]) {
-    guard !hasLeaderContact, !log.awaitsSnapshot, configuration.contains(id),
+    guard !hasLeaderContact, !isStoringVote, !log.awaitsSnapshot, configuration.contains(id),
       term < Message.limit / 2, verifyConfigurationIsCurrent()
     else { return }
     restartElectionTimer()
@@ -69,12 +69,15 @@ extension Machine {
     return true
   }
 
+  /// Returns whether this node promised or gave its vote in a unanimous election.
+  func hasAgreedUnanimously(to candidate: PeerID, in term: Term) -> Bool {
+    [unanimousVote, castUnanimousVote].contains(UnanimousVote(candidate: candidate, term: term))
+  }
+
   /// Whether this node agreed to the current leader in a unanimous election, and has durably stored
   /// all that the leader began with.
   public var hasLogOfUnanimousLeader: Bool {
-    guard let vote = unanimousVote, vote.term == term, leader == vote.candidate else {
-      return false
-    }
+    guard let leader, hasAgreedUnanimously(to: leader, in: term) else { return false }
     return log.term(at: log.durableIndex) == term
   }
 }

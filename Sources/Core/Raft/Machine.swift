@@ -67,6 +67,12 @@ public struct Machine: Sendable {
   public var abstains: Bool { outbox.abstains }
   /// The last vote that this node granted in a unanimous election.
   var unanimousVote: UnanimousVote?
+  /// The last of those promises that became a real vote. A later pre-vote does not replace it.
+  var castUnanimousVote: UnanimousVote?
+  /// This node's open election, with `Options.toleratesSlowDisks`.
+  var candidacy: Candidacy?
+  /// The durable term and vote, with that option.
+  var storedVote: (term: Term, vote: PeerID)
   /// The peer whose committed entries contradict this log, found by the last unanimous election.
   public internal(set) var contradictedBy: PeerID?
 
@@ -100,6 +106,7 @@ public struct Machine: Sendable {
     self.configuration = configuration
     term = hardState.term
     vote = hardState.vote
+    storedVote = (hardState.term, hardState.vote)
     log = LogView(stable: stable, commit: hardState.commit, applied: applied)
     outbox = Outbox(options: options)
     backlog = ApplyBacklog(limit: options.maxCommittedBytes)
@@ -229,8 +236,9 @@ public struct Machine: Sendable {
       return isUrgent ? min(nextHeartbeat, due) : nextHeartbeat
     }
     // A node that does not campaign still has to forget a silent leader.
-    guard mayCampaign else { return leader != nil && options.checkQuorum ? due : .max }
-    return min(due, campaignSchedule?.at ?? .max)
+    let nextRound = candidacy?.deadline ?? .max
+    guard mayCampaign else { return leader != nil && options.checkQuorum ? due : nextRound }
+    return min(due, campaignSchedule?.at ?? .max, nextRound)
   }
 }
 

@@ -73,6 +73,8 @@ public struct Message: Codable, Equatable, Sendable {
     public var lastTerm: Term
     /// Whether the leader asked for this election, so that leader stickiness does not apply.
     public var isTransfer: Bool
+    /// The round of a repeated request; nil for the first request.
+    package var round: UInt64?
 
     public init(isPreVote: Bool, lastIndex: Index, lastTerm: Term, isTransfer: Bool = false) {
       self.isPreVote = isPreVote
@@ -89,6 +91,8 @@ public struct Message: Codable, Equatable, Sendable {
     /// A committed entry of the rejecting node; 0 if it sends none.
     public var commit: Index
     public var commitTerm: Term
+    /// The request's `round`.
+    package var round: UInt64?
 
     public init(
       isPreVote: Bool, rejected: Bool = false, commit: Index = 0, commitTerm: Term = 0

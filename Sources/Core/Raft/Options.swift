@@ -51,6 +51,8 @@ extension Machine {
     package var savesMessages = false
     /// Timeouts grow while nodes are slow (`TimeoutExtension`). Not for lease-based reads.
     package var adaptsToLoad: Bool = false
+    /// An election succeeds even if votes take longer than its timeout to store (`Candidacy`).
+    package var toleratesSlowDisks: Bool = false
     /// Heartbeats are due at multiples of their interval, so that other work can share the wake-up.
     package var alignsHeartbeats: Bool = false
     public var readOnly = ReadMode.safe

@@ -39,8 +39,8 @@ struct TimeoutExtension: Sendable {
 extension Machine {
   /// When a leader checks its quorum, and any other node stops waiting.
   ///
-  /// A candidate never waits longer than two election timeouts. A node that may have forgotten its
-  /// vote relies on that when it votes again.
+  /// A candidate's wait never grows. Without a `Candidacy`, it also limits how long a vote counts,
+  /// and a node that may have forgotten its vote relies on that limit.
   var timeoutEnd: UInt64 {
     let usual = roleState.isLeader ? options.electionTimeout : campaignWait
     let end = electionTimerStart.addingSaturated(usual)

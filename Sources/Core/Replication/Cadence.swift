@@ -12,6 +12,7 @@ extension Machine.Options {
     heartbeatInterval = max(heartbeatInterval, electionTimeout / 4)
     alignsHeartbeats = true
     adaptsToLoad = true
+    toleratesSlowDisks = true
   }
 }
 

@@ -65,10 +65,8 @@ extension Replica {
     // The state is large, and each use of it as an optional would copy it.
     guard var state = tail.take() else { return }
     let asksForWorkers = requests.queue.contains { $0.request.command.dependsOnWorkerLiveness }
-    var observation = preferringFitSuccessors(
-      roleReconciler.observation(of: self, workers: asksForWorkers))
-    observation.clock = now.wall
-    var batch = Batch(next: raft.lastIndex + 1, observation: observation)
+    var batch = Batch(
+      next: raft.lastIndex + 1, observation: leaderObservation(workers: asksForWorkers))
     let queue = requests.queue
     requests.queue = []
     for (position, queued) in queue.enumerated() {
@@ -92,9 +90,7 @@ extension Replica {
   /// not lead.
   package func forecast(_ request: Request) -> Result<Decision, Refusal>? {
     guard isLeader, let tail else { return nil }
-    var observation = roleReconciler.observation(
-      of: self, workers: request.command.dependsOnWorkerLiveness)
-    observation.clock = now.wall
+    let observation = leaderObservation(workers: request.command.dependsOnWorkerLiveness)
     do throws(Refusal) {
       return .success(
         try tail.decide(
@@ -131,6 +127,8 @@ extension Replica {
         at: max(now.wall, state.lastTime), observation: batch.observation)
     } catch {
       if error.isTransient { return hold(queued) }
+      // After a start or an election, the datastore needs a moment.
+      if case .lastCopy = error, !hasWaitedTooLong(queued) { return hold(queued) }
       batch.refusals.append(
         (
           queued.origin,
@@ -146,13 +144,6 @@ extension Replica {
     case .append(_, _) where diskFull:
       batch.refusals.append((queued.origin, fullDisk))
     case .append(let envelope, let finishes):
-      if envelope.event.roleChange != nil,
-        let refusal = LastCopyGuard(of: self, in: state).refusal(of: envelope.event)
-      {
-        // After a start or an election, the datastore needs a moment.
-        return hasWaitedTooLong(queued)
-          ? batch.refusals.append((queued.origin, refusal)) : hold(queued)
-      }
       let index = batch.next
       append(envelope, to: &batch, &state)
       guard haltReason == nil else { return }

@@ -32,7 +32,7 @@ extension Replica {
         let soon = now.monotonic + options.electionTimeout
         amnesiaCheck.nextCheck = min(amnesiaCheck.nextCheck, soon)
       }
-      roleReconciler.noteApplied(event.envelope.event)
+      roleReconciler.noteApplied(event)
     }
     stepRaft(.applied(last.index))
   }

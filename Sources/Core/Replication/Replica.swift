@@ -80,8 +80,9 @@ package struct Replica: Sendable {
   var clockOffsets = ClockOffsets()
   /// This node's uncorrected wall clock at the last input; `now` is corrected.
   var ownWall = Timestamp(milliseconds: 0)
-  /// When the append jobs that are not durable yet were handed out, oldest first.
-  var pendingWriteTimes: ArraySlice<Instant> = []
+  var appendWatch = AppendWatch()
+  /// Whether the host is about to stop this node.
+  var isStopping = false
 
   /// Creates a replica over a log whose events up to `cluster.lastIndex` are folded into `cluster`.
   /// - Parameters:
@@ -196,7 +197,7 @@ package struct Replica: Sendable {
     case .read(let caller, let deadline):
       startRead(caller, deadline: deadline)
     case .appended(let ack):
-      _ = pendingWriteTimes.popFirst()
+      appendWatch.finishedOldest(at: now.monotonic)
       stepRaft(.appended(ack))
     case .disk(let full):
       diskFull = full
@@ -208,6 +209,9 @@ package struct Replica: Sendable {
       if raft.leader == nil { stepRaft(.campaign) }
     case .handOver:
       handOver()
+    case .prepareToStop:
+      isStopping = true
+      roleReconciler.isCheckDue = true
     case .datastore(let progress):
       if datastores.take(progress, at: now.monotonic) { roleReconciler.isCheckDue = true }
     case .acceptLoss:
@@ -260,7 +264,7 @@ package struct Replica: Sendable {
   /// input can bring the deciding vote, even the ack of an append job.
   private var stamp: Int64 {
     let wall = now.wall.milliseconds
-    guard raft.role == .candidate else { return wall }
+    guard raft.role == .candidate || raft.role == .preCandidate else { return wall }
     guard let last = raft.entries(from: raft.lastIndex)?.first,
       let envelope = try? Envelope(decoding: last.payload)
     else { return max(wall, cluster.lastTime.milliseconds) }
@@ -278,7 +282,7 @@ package struct Replica: Sendable {
       for read in out.reads { reads.confirmed(read) }
       if let job = out.append {
         effects.appends.append(job)
-        pendingWriteTimes.append(now.monotonic)
+        appendWatch.handedOut(job, at: now.monotonic)
       }
       fold(out.committed)
       if haltReason != nil { return }

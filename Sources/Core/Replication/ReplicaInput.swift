@@ -48,6 +48,8 @@ package enum ReplicaInput: Sendable {
   case campaign
   /// Hand leadership to the best voter, if this node leads. The host sends this before it stops.
   case handOver
+  /// The node stops soon, and may stay away. It gives up the only vote, and takes none.
+  case prepareToStop
   /// How far the datastore has followed the datastore roles.
   case datastore(DatastoreProgress)
   /// There is no leader, and an operator accepts that whatever only the missing nodes have is lost.

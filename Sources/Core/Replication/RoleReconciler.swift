@@ -1,14 +1,13 @@
 // Reconciles the nodes' roles and health with what the leader observes. The leader also hands over
-// here if its disk or clock is unfit, and sends its report to the other nodes.
+// here if it is unfit, or its clock is wrong.
 //
 // The leader requests one change at a time, like any other client, so the events record what it did
 // and why.
 //
 // Contacts are damped. By default a node is suspected after ten seconds without contact and
-// recovers after ten seconds of contact. A new leader suspects no node sooner than that. It
-// suspects a node three times an hour at most, and the rules allow six suspicions in an hour across
-// leaders; recovery is not limited. A suspected node that becomes leader recovers at once: a
-// majority was in contact with it.
+// recovers after ten seconds of contact. A new leader suspects no node sooner than that. A node
+// that flaps needs longer to recover (`Member.recoveryFactor`), but is suspected as soon as any
+// other. A suspected node that becomes leader recovers at once: a majority was in contact with it.
 
 import Basics
 package import Membership
@@ -32,19 +31,18 @@ struct RoleReconciler: Sendable {
   private var expectedSince: [NodeID: Instant] = [:]
   /// Since when a suspected node has been in contact without interruption.
   private var contactSince: [NodeID: Instant] = [:]
-  /// When each node was suspected within the last hour.
-  private var suspicions: [NodeID: [Instant]] = [:]
+  private(set) var troubles = TroubleWatch()
+  /// The last applied event on which the roles may depend.
+  private(set) var causeIndex: UInt64 = 0
   /// When this leader first offered to hand over before leaving a joint configuration.
   var handoverOffered: Instant?
   /// When `retryHandOver` last tried to hand over.
   var lastHandover: Instant?
-  /// Peers that reported that their disk is full or too slow.
-  var unfitDisks: Set<NodeID> = []
+  /// Peers that reported that the disk of their log takes no writes.
+  var stalledPeers: Set<NodeID> = []
   /// What the last report said about datastores, and who led then.
   var reportedDatastores: (leader: NodeID?, fit: Set<NodeID>) = (nil, [])
 
-  /// How many entries a node may lag behind and still count as caught up.
-  static let caughtUpLag: UInt64 = 256
   /// The time between two checks.
   static let interval: Duration = .milliseconds(250)
   private(set) var nextCheck: Instant = .zero
@@ -57,7 +55,7 @@ struct RoleReconciler: Sendable {
     lastIndexAtElection = index
     expectedSince = [:]
     contactSince = [:]
-    suspicions = [:]
+    troubles = TroubleWatch()
     handoverOffered = nil
     lastHandover = nil
     nextCheck = now
@@ -68,7 +66,8 @@ struct RoleReconciler: Sendable {
   }
 
   /// Notes an applied event. A check of the roles is due if they may depend on what it changed.
-  mutating func noteApplied(_ event: Event) {
+  mutating func noteApplied(_ recorded: RecordedEvent) {
+    let event = recorded.envelope.event
     guard !event.type.changes.isEmpty else { return }
     switch event {
     case .nodeJoined(let joined) where joined.node.role == .worker: return
@@ -77,6 +76,7 @@ struct RoleReconciler: Sendable {
     case .nodeReplaced(let replaced): workerContacts[replaced.node] = nil
     default: break
     }
+    causeIndex = recorded.index
     isCheckDue = true
   }
 
@@ -92,37 +92,14 @@ struct RoleReconciler: Sendable {
       replica.raft.contactTime(of: node.rawValue) ?? .zero, expectedSince[node] ?? leadingSince)
   }
 
-  /// Returns what this leader observes of the other nodes.
-  /// - Parameter workers: Whether to include workers, of which there may be thousands.
-  func observation(of replica: Replica, workers: Bool = false) -> Observation {
-    let now = replica.now.monotonic
-    let own = replica.options.node
-    var reachable: Set<NodeID> = [own]
-    var caughtUp: Set<NodeID> = [own]
-    var alive: Set<NodeID> = [own]
-    for id in replica.cluster.controlPlane.map(\.id) where id != own {
-      guard let contact = replica.raft.contactTime(of: id.rawValue) else { continue }
-      let silence = now.elapsed(since: contact)
-      let progress = replica.raft.progress(of: id.rawValue)
-      // A node that abstains does not count as reachable, because no majority may depend on it.
-      let counts = progress?.abstains != true
-      if silence < replica.options.electionTimeout, counts { reachable.insert(id) }
-      if silence < replica.options.livenessWindow { alive.insert(id) }
-      if reachable.contains(id), let progress, progress.state == .replicate,
-        !unfitDisks.contains(id),
-        progress.match + Self.caughtUpLag >= replica.raft.lastIndex
-      {
-        caughtUp.insert(id)
-      }
-    }
-    if workers {
-      for (id, contact) in workerContacts
-      where now.elapsed(since: contact) < replica.options.livenessWindow {
-        alive.insert(id)
-      }
-    }
-    return Observation(
-      reachable: reachable, caughtUp: caughtUp, alive: alive, formats: replica.eventFormats)
+  /// Finds out which nodes are troubled.
+  mutating func watchTroubles(in replica: Replica) {
+    let observation = replica.leaderObservation()
+    // If all disks turn slow, all nodes must have time to notice that before a vote moves.
+    let onset = max(replica.suspectDelay, AppendWatch.limit)
+    troubles.update(
+      observation.fitness, takesWrites: Verdict(replica.cluster, observation).takesWrites,
+      at: replica.now.monotonic, onset: onset, recovery: max(replica.recoverDelay, onset))
   }
 
   /// Returns the next suspicion or recovery that is due; nil if there is none.
@@ -130,11 +107,6 @@ struct RoleReconciler: Sendable {
     let own = replica.options.node
     if replica.cluster.node(own)?.isSuspected == true { return .recover(own) }
     let now = replica.now.monotonic
-    let policy = replica.cluster.policy
-    func time(_ milliseconds: UInt32?) -> Duration {
-      milliseconds.map { .milliseconds($0) } ?? replica.options.damping
-    }
-    let suspectAfter = time(policy.suspectAfter)
     let controlPlane = Set(replica.cluster.controlPlane.map(\.id))
     expectedSince = expectedSince.filter { controlPlane.contains($0.key) }
     contactSince = contactSince.filter { controlPlane.contains($0.key) }
@@ -155,25 +127,25 @@ struct RoleReconciler: Sendable {
         else { continue }
         let since = contactSince[id] ?? now
         contactSince[id] = since
-        if now - since >= time(policy.recoverAfter) { return .recover(id) }
-      } else if silence >= suspectAfter, recordSuspicionIfAllowed(id, at: now) {
+        if now - since >= replica.recoverDelay * node.recoveryFactor { return .recover(id) }
+      } else if silence >= replica.suspectDelay {
         return .suspect(id)
       }
     }
     return nil
   }
 
-  private mutating func recordSuspicionIfAllowed(_ node: NodeID, at now: Instant) -> Bool {
-    let hour: Duration = .seconds(3600)
-    var recent = (suspicions[node] ?? []).filter { $0 + hour > now }
-    guard recent.count < 3 else { return false }
-    recent.append(now)
-    suspicions[node] = recent
-    return true
-  }
 }
 
 extension Replica {
+  fileprivate var suspectDelay: Duration {
+    cluster.policy.suspectAfter == nil ? options.damping : cluster.policy.suspectDelay
+  }
+
+  fileprivate var recoverDelay: Duration {
+    cluster.policy.recoverAfter == nil ? options.damping : cluster.policy.recoverDelay
+  }
+
   /// Requests the next change that the roles need, if this node leads.
   mutating func reconcileRoles() {
     sendReport()
@@ -181,6 +153,7 @@ extension Replica {
       return
     }
     roleReconciler.didCheck(at: now.monotonic)
+    roleReconciler.watchTroubles(in: self)
     handOverIfUnfit()
     // A unanimous election can make a node without a vote the leader, because it has the newest
     // log.
@@ -192,23 +165,30 @@ extension Replica {
       !changeInFlight, raft.transferTarget == nil,
       !requests.queue.contains(where: { $0.origin == .roleReconciler })
     else { return }
-    let observation = roleReconciler.observation(of: self)
-    if state.joint != nil || state.departure != nil {
-      finishChange(state, observation)
-    } else if let command = roleReconciler.nextHealthChange(in: self) {
+    let observation = leaderObservation()
+    // Health comes first, since a change of voters may wait for the very node that has died.
+    if let command = roleReconciler.nextHealthChange(in: self) {
       ask(command)
+    } else if state.joint != nil || state.departure != nil {
+      finishChange(state, observation)
     } else if let member = state.memberWithExpiredMaintenance(at: now.wall) {
       ask(.exitMaintenance(member.id.description))
-    } else if let roles = RolePolicy.next(
-      state, leader: options.node, observation: includingDatastore(observation)),
-      LastCopyGuard(of: self, in: state).refusal(of: .roleAssigned(roles)) == nil
-    {
-      ask(.assignRoles(roles))
-    } else if RolePolicy.shouldTransferLeadership(
-      state, leader: options.node, observation: observation),
-      let target = successor(), state.node(target)?.maintenance == nil
+    } else if let roles = RolePolicy.next(state, leader: options.node, observation: observation) {
+      if newVotersHaveWritten(roles) { ask(.assignRoles(roles)) }
+    } else if let successor = successor(),
+      RolePolicy.shouldTransferLeadership(
+        state, leader: options.node, to: successor, observation: observation)
     {
       retryHandOver()
+    }
+  }
+
+  /// Returns whether each node that gets a vote has stored the event that led to the change. A disk
+  /// that hangs is noticed only at a write, and the change could not be finished without it.
+  private func newVotersHaveWritten(_ roles: RoleAssigned) -> Bool {
+    roles.assignments.allSatisfy {
+      $0.role != .voter
+        || raft.progress(of: $0.node.rawValue)?.match ?? 0 >= roleReconciler.causeIndex
     }
   }
 
@@ -220,9 +200,9 @@ extension Replica {
     guard (cluster.joint != nil) == (state.joint != nil) else { return }
     let own = options.node
     if state.joint != nil, state.node(own)?.datastoreRole != .voter {
-      let candidates = state.nodes(.voter).filter { observation.caughtUp.contains($0.id) }
+      let candidates = state.nodes(.voter).filter { observation[$0.id].hasEvents }
       let waited = now.monotonic.elapsed(since: roleReconciler.handoverOffered ?? .zero)
-      if let target = candidates.first,
+      if let target = candidates.min(by: { observation[$0.id] < observation[$1.id] }),
         roleReconciler.handoverOffered == nil || waited < options.electionTimeout * 3
           || !datastoreHasNewVoters
       {
@@ -252,70 +232,21 @@ extension Replica {
     if !isLeader { roleReconciler.unreportedWorkers.insert(node) }
   }
 
-  /// When the next report is due.
-  var nextReport: Instant { roleReconciler.lastReport.nextMultiple(of: .seconds(1)) }
-
-  /// Sends a report once a second. A leader tells all control-plane nodes what it observes. Others
-  /// tell the leader of their own health and of workers in contact.
-  private mutating func sendReport() {
-    let hasNews = takeDatastoreNews()
-    guard takeCaughtUpArrivals() || hasNews || now.monotonic >= nextReport else { return }
-    if isLeader {
-      roleReconciler.lastReport = now.monotonic
-      guard cluster.activeCount > 1 else { return }
-      let observations = leaderObservations
-      for node in cluster.controlPlane where node.id != options.node {
-        effects.frames.append(.init(to: node.id, frame: .observed(observations, clock: ownWall)))
-      }
-    } else if let leader {
-      roleReconciler.lastReport = now.monotonic
-      var observations = roleReconciler.unreportedWorkers.sorted().map {
-        PeerObservation(node: $0, silence: 0)
-      }
-      observations.append(
-        PeerObservation(
-          node: options.node, silence: 0, isHealthy: !isDiskUnfit,
-          unhealthyReason: datastoreCondition(of: options.node).reportedReason))
-      effects.frames.append(.init(to: leader, frame: .observed(observations, clock: ownWall)))
-      roleReconciler.unreportedWorkers = []
-    }
-  }
-
-  /// Returns whether the last report is outdated about datastores, or went to another leader.
-  private mutating func takeDatastoreNews() -> Bool {
-    guard cluster.datastore != nil else { return false }
-    var fit = isLeader ? Set(datastores.peers.keys.filter(countsInDatastore)) : []
-    if countsInDatastore(options.node) { fit.insert(options.node) }
-    defer { roleReconciler.reportedDatastores = (leader, fit) }
-    return roleReconciler.reportedDatastores != (leader, fit)
-  }
-
-  /// Returns whether a peer has caught up since it connected. Its `status` waits for a report.
-  private mutating func takeCaughtUpArrivals() -> Bool {
-    guard isLeader, !roleReconciler.arrivals.isEmpty else { return false }
-    let caughtUp = roleReconciler.observation(of: self).caughtUp
-    defer { roleReconciler.arrivals.subtract(caughtUp) }
-    return !roleReconciler.arrivals.isDisjoint(with: caughtUp)
-  }
-
-  /// Whether the disk is full, or has not finished a write for an election timeout. Under
-  /// overload it gets longer: all nodes write slowly then, and a handover would fail.
-  var isDiskUnfit: Bool {
-    guard !diskFull, let oldest = pendingWriteTimes.first else { return diskFull }
-    let limit = options.electionTimeout + .nanoseconds(4 * raft.extraTimeout)
-    return now.monotonic.elapsed(since: oldest) > limit
-  }
-
-  /// Hands over if this node's disk or clock is unfit, or its datastore is broken or slow and the
-  /// successor's is fit. Attempts are spaced out, since a failed one blocks writes for an election
-  /// timeout.
+  /// Hands over at once if this node's clock is wrong, its disk stalls, or its datastore is broken
+  /// and the successor is fit. Attempts are spaced out, since a failed one blocks writes for an
+  /// election timeout.
   private mutating func handOverIfUnfit() {
-    let hasFitterPeer =
-      datastores.shouldHandOver(at: now.monotonic) && successor().map(countsInDatastore) == true
-    guard isDiskUnfit || clockOffsets.isWrong || hasFitterPeer, raft.transferTarget == nil else {
-      return
+    let isBroken = ownCondition == .broken
+    guard isDiskStalled || clockOffsets.isWrong || isBroken, raft.transferTarget == nil,
+      let successor = successor()
+    else { return }
+    func match(_ node: NodeID) -> Index { raft.progress(of: node.rawValue)?.match ?? 0 }
+    // If the successor has not stored more than this node, its disk is no quicker.
+    let isOvertaken =
+      diskFull || isDiskHanging || isDiskStalled && match(successor) > match(options.node)
+    if clockOffsets.isWrong || isOvertaken || isBroken && leaderObservation()[successor] == .fit {
+      retryHandOver()
     }
-    retryHandOver()
   }
 
   /// Hands over, unless the last attempt was less than three election timeouts ago.
@@ -334,25 +265,24 @@ extension Replica {
     if let target = successor() { stepRaft(.transferLeader(to: target.rawValue)) }
   }
 
-  /// Returns the voter that should lead next: reachable, fit to lead, and with the newest log.
+  /// Returns the voter that should lead next; nil if there is none, or this node does not lead.
   package func successor() -> NodeID? {
     guard isLeader else { return nil }
-    let reachable = roleReconciler.observation(of: self).reachable
-    return cluster.nodes(.voter)
-      .filter {
-        $0.id != options.node && reachable.contains($0.id)
-          && !roleReconciler.unfitDisks.contains($0.id)
-          && !clockOffsets.isWrong(of: $0.id)
-      }
-      .max { rank($0) < rank($1) }?.id
+    return RolePolicy.successor(cluster, leader: options.node, observation: leaderObservation()) {
+      clockOffsets.isWrong(of: $0) ? nil : raft.progress(of: $0.rawValue)?.match
+    }
   }
 
-  /// Ranks a voter as a successor. The lowest do not count in the datastore, the next are in
-  /// maintenance, the next have a borrowed vote; among equals the longer log wins.
-  private func rank(_ member: Member) -> (Int, Int, UInt64) {
-    let borrowed = cluster.controlPlane.contains { $0.voteLentTo == member.id }
-    let stays = member.maintenance != nil ? 0 : borrowed ? 1 : 2
-    let match = raft.progress(of: member.id.rawValue)?.match ?? 0
-    return (countsInDatastore(member.id) ? 1 : 0, stays, match)
+  /// Whether this node should not stop yet: it has the only vote and could give it away, or that
+  /// vote is moving from or to it.
+  package var isNeededToMoveOnlyVote: Bool {
+    if cluster.outgoingVoters.count == 1 {
+      return raft.configuration.isVoter(options.node.rawValue)
+    }
+    guard isOnlyVoter, let tail else { return false }
+    var observation = leaderObservation()
+    observation.isLeaderStopping = true
+    let next = RolePolicy.next(tail, leader: options.node, observation: observation)
+    return tail.joint != nil || next?.joint == true
   }
 }

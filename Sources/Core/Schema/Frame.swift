@@ -19,6 +19,18 @@ package enum Frame: Equatable, Sendable {
   case peerRecord(PeerRecord)
 }
 
+/// Why a node in recent contact is not fit, as reports between nodes name it.
+package enum UnhealthyReason: UInt8, Sendable, CaseIterable {
+  /// It cannot write to its disk.
+  case disk = 1
+  /// It may have forgotten votes and acknowledgements, and has not caught up yet.
+  case forgotten = 2
+  /// It has not answered since its link closed.
+  case link = 3
+  /// Its datastore does not run, has no leader, abstains, is far behind, or has a full disk.
+  case datastore = 4
+}
+
 /// What one node observes of another. It is never recorded.
 package struct PeerObservation: Hashable, Sendable {
   package var node: NodeID
@@ -32,6 +44,12 @@ package struct PeerObservation: Hashable, Sendable {
   package var skew: Int64?
   /// Why it is not healthy; nil if it is, or if only its contact and lag are known.
   package var unhealthyReason: UnhealthyReason?
+  /// Whether the reason `datastore` is only a disk that is far too slow.
+  package var isSlow = false
+  /// Whether it is in `Observation.troubled`.
+  package var isTroubled = false
+  /// In a leader's report on itself: no event after this index changed the roles. Otherwise 0.
+  package var rolesIndex: UInt64 = 0
 
   package init(
     node: NodeID, silence: UInt64, lag: UInt64? = nil, isHealthy: Bool = false, skew: Int64? = nil,
@@ -105,16 +123,24 @@ extension Frame {
         outcome: try RequestOutcome(try requiredValue(answer.outcome, "Answer.outcome")))
     case .observed(let observed):
       self = .observed(
-        try observed.sightings.map { (wire) throws(MalformedData) in
-          PeerObservation(
-            node: try nodeID(wire.node, "Observed.node"), silence: wire.silence,
-            lag: wire.hasLag ? wire.lag : nil, isHealthy: wire.healthy,
-            skew: wire.hasSkew ? wire.skew : nil,
-            // A reason that only newer versions know becomes nil.
-            unhealthyReason: UInt8(exactly: wire.hindrance.rawValue).flatMap(UnhealthyReason.init))
-        }, clock: Timestamp(milliseconds: observed.clock))
+        try observed.sightings.map(PeerObservation.init),
+        clock: Timestamp(milliseconds: observed.clock))
     case .recollection(let wire): self = .peerRecord(try PeerRecord(wire))
     }
+  }
+}
+
+extension PeerObservation {
+  fileprivate init(_ wire: WireObserved.Sighting) throws(MalformedData) {
+    self.init(
+      node: try nodeID(wire.node, "Observed.node"), silence: wire.silence,
+      lag: wire.hasLag ? wire.lag : nil, isHealthy: wire.healthy,
+      skew: wire.hasSkew ? wire.skew : nil,
+      // A reason that only newer versions know becomes nil.
+      unhealthyReason: UInt8(exactly: wire.hindrance.rawValue).flatMap(UnhealthyReason.init))
+    isSlow = wire.slow
+    isTroubled = wire.troubled
+    rolesIndex = wire.rolesIndex
   }
 }
 
@@ -125,6 +151,9 @@ extension WireObserved.Sighting {
     silence = value.silence
     if let lag = value.lag { self.lag = lag }
     healthy = value.isHealthy
+    slow = value.isSlow
+    troubled = value.isTroubled
+    rolesIndex = value.rolesIndex
     if let skew = value.skew { self.skew = skew }
     hindrance = value.unhealthyReason.flatMap { .init(rawValue: Int($0.rawValue)) } ?? .unspecified
   }

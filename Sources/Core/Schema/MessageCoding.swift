@@ -49,6 +49,7 @@ extension WireRaftMessage.OneOf_Body {
       self = .vote(
         .with {
           $0.preVote = vote.isPreVote
+          $0.round = vote.round ?? 0
           $0.lastIndex = vote.lastIndex
           $0.lastTerm = vote.lastTerm
           $0.transfer = vote.isTransfer
@@ -57,6 +58,7 @@ extension WireRaftMessage.OneOf_Body {
       self = .voteResponse(
         .with {
           $0.preVote = response.isPreVote
+          $0.round = response.round ?? 0
           $0.rejected = response.rejected
           $0.commit = response.commit
           $0.commitTerm = response.commitTerm
@@ -107,16 +109,18 @@ extension Raft.Message.Body {
           hint: try bounded(wire.hint, "AppendResponse.hint"),
           hintTerm: try bounded(wire.hintTerm, "AppendResponse.hint_term")))
     case .vote(let wire):
-      self = .vote(
-        Raft.Message.Vote(
-          isPreVote: wire.preVote, lastIndex: try bounded(wire.lastIndex, "Vote.last_index"),
-          lastTerm: try bounded(wire.lastTerm, "Vote.last_term"), isTransfer: wire.transfer))
+      var vote = Raft.Message.Vote(
+        isPreVote: wire.preVote, lastIndex: try bounded(wire.lastIndex, "Vote.last_index"),
+        lastTerm: try bounded(wire.lastTerm, "Vote.last_term"), isTransfer: wire.transfer)
+      vote.round = wire.round == 0 ? nil : wire.round
+      self = .vote(vote)
     case .voteResponse(let wire):
-      self = .voteResponse(
-        Raft.Message.VoteResponse(
-          isPreVote: wire.preVote, rejected: wire.rejected,
-          commit: try bounded(wire.commit, "VoteResponse.commit"),
-          commitTerm: try bounded(wire.commitTerm, "VoteResponse.commit_term")))
+      var response = Raft.Message.VoteResponse(
+        isPreVote: wire.preVote, rejected: wire.rejected,
+        commit: try bounded(wire.commit, "VoteResponse.commit"),
+        commitTerm: try bounded(wire.commitTerm, "VoteResponse.commit_term"))
+      response.round = wire.round == 0 ? nil : wire.round
+      self = .voteResponse(response)
     case .heartbeat(let wire):
       self = .heartbeat(
         Raft.Message.Heartbeat(

@@ -21,6 +21,7 @@ package enum API {
   package static let metrics = Get<String>(.GET, "/metrics", .controlPlane)
   package static let options = Get<OptionsReport>(.GET, "/v1/node/options", .local)
   package static let waiting = Get<String>(.GET, "/v1/node/waiting", .local)
+  package static let observation = Get<ObservationAnswer>(.GET, "/v1/node/observation", .local)
 
   // MARK: The cluster's state
 

@@ -154,6 +154,9 @@ package struct Appended: Codable, Sendable {
   package var last: UInt64
   /// Further notes for the operator.
   package var notes: [String]?
+  /// The exit code, if the events are committed but the command has not reached its aim. The last
+  /// note then says how far it got.
+  package var exitCode: ExitStatus?
 
   package init(first: UInt64, last: UInt64, notes: [String]? = nil) {
     self.first = first

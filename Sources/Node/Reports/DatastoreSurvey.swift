@@ -53,7 +53,7 @@ package struct DatastoreSurvey: Sendable {
   private func isPresent(_ member: Member) -> Bool {
     member.id == health.observer || answers[member.id] != nil
       || health.hasLeader && health.observations[member.id]?.ready == true
-        && health.unhealthyReasons[member.id] != .link
+        && health.observations[member.id]?.isLinkClosed != true
   }
 
   // MARK: The whole datastore

@@ -52,12 +52,14 @@ extension StatusReport {
     _ state: Cluster, _ newProblems: [NodeProblem], hasLeader: Bool
   ) {
     let unreachable = Set(newProblems.map(\.name))
-    let healthy = state.healthyVoters.filter { !unreachable.contains(state.name(of: $0)) }
     guard let leader = state.leader else { return }
+    let silent = state.controlPlane.filter {
+      unreachable.contains($0.name) || !hasLeader && $0.id != leader
+    }
+    var observation = Observation(recorded: state).without(silent.map(\.id))
+    observation.hasLeader = hasLeader
     highAvailability = HighAvailability(
-      state,
-      observedHealth: ObservedHealth(observer: leader, hasLeader: hasLeader, healthyVoters: healthy)
-    )
+      state, observedHealth: ObservedHealth(observer: leader, observation: observation))
     highAvailability.observed = nil
     problems += newProblems
   }

@@ -221,17 +221,15 @@ package struct HistoryReader: Sendable {
       API.status.with(.format, "json"), as: AgentStatus.self, timeout: .seconds(3))
   }
 
-  /// Returns the reachable and the unreachable nodes, the voters that do not count, and the name
-  /// of the agent that says so; nil if no agent runs.
-  package func reachability() async -> (
-    seen: Set<String>, unreachable: Set<String>, uncounted: Set<String>, by: String
-  )? {
-    await status().map { status in
-      func nodes(_ state: String) -> Set<String> {
-        // A node with a reason is in contact; only its Node is not Ready.
-        Set(status.nodes.filter { ($0.reason == nil ? $0.status : "Ready") == state }.map(\.name))
-      }
-      return (nodes("Ready"), nodes("NotReady"), Set(status.uncounted), status.agentName)
+  /// Returns what the running agent observes; nil if no agent with a log runs.
+  /// - Throws: The agent's reason if it cannot judge the cluster.
+  package func observation() async throws -> ObservationAnswer? {
+    guard let directory, position != nil else { return nil }
+    do {
+      return try await LocalClient(directory).call(API.observation, timeout: .seconds(5))
+    } catch let error as APIError where error.exitCode != .timedOut {
+      // An agent of release 0.6.0 lacks the route. The caller then names the log as its source.
+      return nil
     }
   }
 

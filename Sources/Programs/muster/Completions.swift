@@ -16,7 +16,7 @@ extension CompletionKind {
   /// The words of `what-if`.
   static var changes: CompletionKind {
     asking { line in
-      let ofNodes = ["remove", "leave", "promote", "demote", "fail", "reboot"]
+      let ofNodes = ["remove", "leave", "promote", "demote", "fail", "reboot", "maintenance"]
       let all = ofNodes + ["join", "lose-zone", "policy"]
       guard let change = line.before.first(where: all.contains) else { return all }
       return ofNodes.contains(change) ? await line.nodes() : []

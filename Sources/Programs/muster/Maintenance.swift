@@ -10,7 +10,7 @@ struct Maintenance: AsyncParsableCommand {
     abstract: "Announce that a node will be away for a while, or that it is back.",
     discussion: """
       A node in maintenance does not lead, and lends its vote to another control-plane node that \
-      is in contact and caught up, if there is one. Afterwards it gets the vote back.
+      is fit, if there is one. Afterwards it gets the vote back.
       """,
     subcommands: [Enter.self, Exit.self])
 
@@ -19,6 +19,9 @@ struct Maintenance: AsyncParsableCommand {
       commandName: "enter",
       abstract: "Take leadership and vote from a node before it is switched off.",
       discussion: """
+        Exit code 3 if the other control-plane nodes cannot go on without the node, and 7 if its \
+        vote is still moving when the time is over. It is in maintenance in both cases.
+
         Examples:
 
           muster maintenance enter n2 --for 30m --reason "new disk"
@@ -47,10 +50,16 @@ struct Maintenance: AsyncParsableCommand {
 
     func run() async throws {
       if dryRun {
-        return try await ConfirmationOptions.printPreview(drain ? "drain" : "reboot", node, agent)
+        return try await ConfirmationOptions.printPreview(
+          drain ? "drain" : "maintenance", node, agent)
       }
-      try await submit(node, enter: true, duration: duration, reason: reason, agent, timeout)
-      guard drain else { return }
+      let shortfall = try await submit(
+        node, enter: true, duration: duration, reason: reason, agent, timeout)
+      if drain { try await drainNode() }
+      if let shortfall { throw ExitCode(shortfall) }
+    }
+
+    private func drainNode() async throws {
       let request = MaintenanceRequest(
         command: "", target: node, enter: true, seconds: nil, reason: "")
       try await ProgressStream.follow(
@@ -79,14 +88,17 @@ struct Maintenance: AsyncParsableCommand {
     var reason = ""
 
     func run() async throws {
-      try await submit(node, enter: false, duration: nil, reason: reason, agent, timeout)
+      let shortfall = try await submit(
+        node, enter: false, duration: nil, reason: reason, agent, timeout)
+      if let shortfall { throw ExitCode(shortfall) }
     }
   }
 
+  /// Returns the exit code if the vote has not moved as it should; nil if it has.
   private static func submit(
     _ node: String, enter: Bool, duration: Duration?, reason: String, _ agent: LocalAgent,
     _ timeout: TimeoutOption
-  ) async throws {
+  ) async throws -> ExitStatus? {
     let request = MaintenanceRequest(
       command: CommandID.generate().description, target: node, enter: enter,
       seconds: duration?.wholeSeconds,
@@ -104,5 +116,6 @@ struct Maintenance: AsyncParsableCommand {
     let state = enter ? "in maintenance" : "not in maintenance any more"
     Terminal.out("\(node) is \(state) (index \(appended.last)).\n")
     for note in appended.notes ?? [] { Terminal.out(note + "\n") }
+    return appended.exitCode
   }
 }

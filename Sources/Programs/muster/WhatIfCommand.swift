@@ -1,3 +1,4 @@
+import AgentAPI
 import ArgumentParser
 import Basics
 import Components
@@ -12,9 +13,9 @@ struct WhatIfCommand: AsyncParsableCommand {
     abstract: "Show what a change would lead to, without making it.",
     discussion: """
       Name one change: remove NODE, leave NODE, promote NODE, demote NODE, fail NODE,NODE, reboot \
-      NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, set KEY=VALUE, unset KEY. The answer \
-      follows the same rules as the cluster. Exit code 3 if the quorum or the last copy of the \
-      log is or would be lost.
+      NODE, maintenance NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, set KEY=VALUE, \
+      unset KEY. The answer follows the same rules as the cluster. Exit code 3 if the quorum or \
+      the last copy of the log or the objects is or would be lost.
 
       Examples:
 
@@ -37,10 +38,10 @@ struct WhatIfCommand: AsyncParsableCommand {
     let change = try WhatIfChange(words)
     let state = try moment.state(reader)
     var finding =
-      if moment.at == nil, let observed = await reader.reachability() {
+      if moment.at == nil, let observed = try await reader.observation() {
         try WhatIf(
-          change, on: state, unreachable: observed.unreachable, unhealthy: observed.uncounted,
-          inContact: observed.seen, basis: "as \(observed.by) sees it at index \(state.lastIndex)")
+          change, on: state, observation: observed.observation,
+          basis: "as \(observed.observer) sees it at index \(state.lastIndex)")
       } else {
         try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
       }

@@ -201,9 +201,8 @@ package final class FailoverWorld {
     commands += 1
     let time = Timestamp(milliseconds: 1_800_000_000_000 + Int64(now / millisecond))
     let all = Set(cluster.nodes.map(\.id))
-    let observation = Observation(
-      reachable: all, caughtUp: all, alive: all,
-      formats: Dictionary(all.map { ($0, UInt32(EventType.newestFormat)) }) { $1 })
+    var observation = Observation(fit: all)
+    observation.formats = Dictionary(all.map { ($0, UInt32(EventType.newestFormat)) }) { $1 }
     let request = Request(
       id: CommandID(at: time, random: (0, commands)), command: command, actor: "n1")
     guard
@@ -256,7 +255,7 @@ package final class FailoverWorld {
       submit(.issueToken(TokenIssued(id: TokenID(1), secrets: secrets, uses: 0, expires: nil)))
     }
     let all = Set(cluster.nodes.map(\.id))
-    let observation = Observation(reachable: all, caughtUp: all, alive: all)
+    let observation = Observation(fit: all)
     while let next = RolePolicy.next(cluster, leader: NodeID(1), observation: observation),
       submit(.assignRoles(next))
     {

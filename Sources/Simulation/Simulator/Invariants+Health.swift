@@ -46,7 +46,8 @@ extension World {
   /// records. The limit allows for two rounds of recovery, because leadership may change meanwhile.
   func awaitHealthAgreement() {
     let judged = truth.policy.recoverAfter.map { UInt64($0) * millisecond } ?? options.damping
-    let end = now + 2 * judged + 10 * second
+    let factor = UInt64(truth.controlPlane.map(\.recoveryFactor).max() ?? 1)
+    let end = now + 2 * factor * judged + 10 * second
     while violation == nil, let found = healthMismatch {
       if now >= end { violation = found }
       run(for: 100 * millisecond)

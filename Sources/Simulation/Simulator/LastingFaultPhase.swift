@@ -1,7 +1,8 @@
 // Faults that last: a disk that stays slow, a datastore that stays down, a machine that stays away.
 //
-// They come to a cluster that has recovered from all other faults. Once they have stood still, the
-// status is put to the test, and then an operator types what `muster recover` prints.
+// They come to a cluster that has recovered from all other faults. Once they have stood still,
+// muster's promises are put to the test (`PromiseTrial`), and then an operator types what
+// `muster recover` prints.
 
 import Datastore
 import Membership
@@ -32,42 +33,100 @@ final class LastingFaultPhase {
 
   func run() {
     world.writeTrace("standstill")
-    beginFaults()
+    resetPolicy()
+    grow()
     beginWriting()
     defer { isWriting = false }
-    world.run(for: 35 * second)
-    if objects.dice.chance(percent: 60), let command = drawRiskyCommand() {
-      world.writeTrace("the operator tries \(command.command)")
-      world.ask(command.command, at: command.target, maxAttempts: 3)
-      world.run(for: 35 * second)
+    let voters = world.truth.voters
+    switch objects.dice.below(10) {
+    case ..<2: beginManyFaults()
+    case ..<6: beginFewFaults()
+    default: slowDownDisks()
     }
-    testStatus()
+    world.run(for: 5 * second + 4 * longestSync)
+    PromiseTrial(in: self).run(formerVoters: voters)
     guard world.violation == nil else { return }
+    for node in world.nodes { node.lastingSyncTime = 0 }
     AdvisedOperator(in: self).followAdvice()
+  }
+
+  // MARK: Preparation
+
+  private func carryOut(_ command: Command) {
+    let number = world.ask(command, maxAttempts: 10)
+    world.run(for: 30 * second) { $0.operations[number].state != .open }
+  }
+
+  /// Ends what the workload has left that would change the roles at a time of its own.
+  private func resetPolicy() {
+    let delay = UInt32(world.options.damping / millisecond)
+    let voters: UInt32 = objects.dice.chance(percent: 80) ? 3 : 5
+    carryOut(.changePolicy(PolicyChanged(voters: voters, suspectAfter: delay, recoverAfter: delay)))
+    for member in world.truth.nodes where member.maintenance != nil {
+      carryOut(.exitMaintenance(member.id.description))
+    }
+  }
+
+  /// Adds servers, since a small cluster promises little.
+  private func grow() {
+    let size = objects.dice.pick([1, 2, 3, 4, 4, 4, 5, 5]) ?? 1
+    let token = world.drawToken(uses: 0)
+    carryOut(.issueToken(token))
+    for _ in min(size, members.count)..<size {
+      carryOut(.join(.init(node: world.drawRecord(.controlPlane), secret: token.secrets[0].hash)))
+    }
+    world.run(for: 3 * second)
+    world.settle(within: 30 * second)
   }
 
   // MARK: Faults
 
-  private func beginFaults() {
+  /// The time of a sync on the slowest disk that `slowDownDisks` has left.
+  var longestSync: UInt64 { members.map(\.lastingSyncTime).max() ?? 0 }
+
+  /// Gives one, some or all members syncs of 0.3 to 5 s.
+  private func slowDownDisks() {
+    var victims = members
+    let count = objects.dice.pick([1, 1 + objects.dice.below(victims.count), victims.count]) ?? 1
+    let isEven = objects.dice.chance(percent: 60)
+    var time: UInt64 = 0
+    for _ in 0..<count {
+      if time == 0 || !isEven { time = objects.dice.spread(300 * millisecond, 5 * second) }
+      let node = victims.remove(at: objects.dice.below(victims.count))
+      world.writeTrace("fault: each sync takes \(time / millisecond) ms at \(node.name)")
+      node.lastingSyncTime = time
+    }
+    objects.count("worlds with slow disks")
+  }
+
+  /// Makes one or two members unfit, but never all.
+  private func beginFewFaults() {
+    var victims = members
+    for _ in 0..<min(objects.dice.chance(percent: 70) ? 1 : 2, victims.count - 1) {
+      beginFault(at: victims.remove(at: objects.dice.below(victims.count)))
+    }
+  }
+
+  private func beginFault(at node: SimulatedNode) {
+    guard objects.dice.chance(percent: 75), let kind = objects.dice.pick(DatastoreTrouble.allCases)
+    else {
+      world.writeTrace("fault: \(node.name) is lost")
+      return world.lose(node)
+    }
+    let isPassing = kind == .failingSyncs && objects.dice.chance(percent: 50)
+    world.trouble(
+      node, with: kind, until: isPassing ? world.now + 5 * second : .max,
+      isShared: objects.dice.chance(percent: 50))
+  }
+
+  private func beginManyFaults() {
     var victims = members
     // One node is spared, so that there is always a way back without a backup.
     victims.remove(at: objects.dice.below(victims.count))
     let hasThreeVoters = world.truth.voters.count >= 3
     var restored = hasThreeVoters && objects.dice.chance(percent: 25) ? victims.popLast() : nil
     if let node = restored, !makeOldCopy(of: node) { restored = nil }
-    for node in victims where objects.dice.chance(percent: 65) {
-      guard objects.dice.chance(percent: 75),
-        let kind = objects.dice.pick(DatastoreTrouble.allCases)
-      else {
-        world.writeTrace("fault: \(node.name) is lost")
-        world.lose(node)
-        continue
-      }
-      let isPassing = kind == .failingSyncs && objects.dice.chance(percent: 50)
-      world.trouble(
-        node, with: kind, until: isPassing ? world.now + 5 * second : .max,
-        isShared: objects.dice.chance(percent: 50))
-    }
+    for node in victims where objects.dice.chance(percent: 65) { beginFault(at: node) }
     guard let restored, let copy = objects.nodes[restored.index].oldCopy else { return }
     world.writeTrace("fault: old copy at \(restored.name)")
     world.kill(restored)
@@ -82,25 +141,6 @@ final class LastingFaultPhase {
     objects.requestUntilAnswered(node.index) { isWritten = true }
     world.run(for: 5 * second)
     return isWritten
-  }
-
-  /// Returns a command that could leave the only copy of the objects behind.
-  private func drawRiskyCommand() -> Workload.DrawnCommand? {
-    let all = world.truth.controlPlane
-    let sound = all.filter {
-      world.node($0.id).map { $0.isUp && objects.isUntroubled($0.index) } == true
-    }
-    guard let member = objects.dice.pick(objects.dice.chance(percent: 70) ? sound : all) else {
-      return nil
-    }
-    let target = member.id.description
-    return switch objects.dice.below(6) {
-    case ..<2: (.removeNode(.init(target: target, force: true)), nil)
-    case 2: (.leave(member.id), member.id)
-    case 3: (.changeRole(.init(target: target, role: .worker)), nil)
-    case 4: (.enterMaintenance(.init(target: target, duration: nil)), nil)
-    default: (.changePolicy(PolicyChanged(voters: 1)), nil)
-    }
   }
 
   // MARK: Writes
@@ -131,29 +171,22 @@ final class LastingFaultPhase {
     return world.run(for: 40 * second) { _ in lastWrite > start }
   }
 
-  // MARK: The status
-
-  /// Kills as many voters as some node says can be lost, and requires a write.
-  private func testStatus() {
-    guard world.violation == nil, let node = objects.dice.pick(members),
-      let replica = node.running?.replica
-    else { return }
-    let status = HighAvailability(replica.cluster, observedHealth: replica.observedHealth)
-    guard status.canLose > 0 else { return }
-    objects.count("statuses tested")
-    // It is worst to lose those that work.
-    let voters = members.filter { world.truth.voters.contains($0.id) }
-    let working = voters.filter { objects.isUntroubled($0.index) }
-    let first = working.firstIndex { $0.isLeader && objects.dice.chance(percent: 50) } ?? 0
-    let order =
-      working[first...] + working[..<first] + voters.filter { !objects.isUntroubled($0.index) }
-    let killed = order.prefix(status.canLose)
-    world.writeTrace("\(node.name) says \(status.sentence); \(killed.map(\.name)) are killed")
-    for node in killed { world.lose(node) }
-    guard !takesWrites(), world.violation == nil else { return }
-    world.violation = Violation(
-      .tolerance,
-      "\(node.name) says \(status.sentence), but without \(killed.map(\.name)) no write "
-        + "succeeds:\n  \(objects.states)")
+  /// Returns whether both Raft groups commit something new before long.
+  func serves() -> Bool {
+    guard let member = members.first.flatMap({ world.truth.node($0.id) }) else { return false }
+    let start = world.now
+    // What was in flight proves nothing.
+    world.run(for: 2 * longestSync)
+    let entries = objects.history.newestIndex
+    let events = world.truth.lastIndex
+    let number = world.ask(member.harmlessChange, maxAttempts: 100)
+    // A client gives up after 7 s, which is not enough for several of the longest syncs.
+    let needsAnswer = longestSync < 1500 * millisecond
+    return world.run(for: 40 * second + 30 * longestSync) { world in
+      // A wrong clock leads to a refusal, which needs a confirmed leader, too.
+      let isRefused = if case .refused = world.operations[number].state { true } else { false }
+      return (isRefused || world.truth.lastIndex > events)
+        && (lastWrite > start || !needsAnswer && objects.history.newestIndex > entries + 1)
+    }
   }
 }

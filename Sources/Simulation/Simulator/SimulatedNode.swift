@@ -47,6 +47,8 @@ package final class SimulatedNode {
   package var diskFullUntil: UInt64 = 0
   package var diskSlowUntil: UInt64 = 0
   var diskHangsUntil: UInt64 = 0
+  /// How long each sync takes in both Raft groups, as on a worn SD card; 0 for the usual time.
+  var lastingSyncTime: UInt64 = 0
 
   // What the invariants have noted about this node.
   var seen = CheckedState()

@@ -27,6 +27,12 @@ extension World {
       time += node.dice.spread(millisecond, 200 * millisecond)
     }
     if node.diskSlowUntil > now { time += node.dice.spread(50 * millisecond, 2 * second) }
+    // A new term or vote also goes into the vote file, and into a transaction of LMDB.
+    let stored = node.disk.synced.hardState
+    let changesVote = node.host.writing.compactMap(\.hardState).contains {
+      ($0.term, $0.vote) != (stored.term, stored.vote)
+    }
+    time += node.lastingSyncTime * (changesVote ? 3 : 1)
     schedule(.diskDone, at: node, after: time)
     if injectsFaults, node.dice.chance(perMillion: options.crashAtWriteRate) {
       schedule(.crash, at: node, after: node.dice.below(time + 2 * millisecond))

@@ -25,9 +25,10 @@ extension World {
     return world
   }
 
-  /// How long recovery may take: two rounds of suspicion and recovery, a removal that waits for the
-  /// last contact to expire, and a minute for everything else.
-  package var recoveryTimeout: UInt64 { 60 * second + 6 * options.damping }
+  /// How long recovery may take: two rounds of suspicion and recovery, the longer recovery of a
+  /// node that flapped, a removal that waits for the last contact to expire, and a minute for
+  /// everything else.
+  package var recoveryTimeout: UInt64 { 60 * second + 13 * options.damping }
 
   /// Goes on without a join or a lost entry that was never committed, as an operator would after
   /// reading `status`. No node can know that, so a unanimous election would wait in vain.
@@ -81,11 +82,7 @@ extension World {
 
   /// Makes a request that any working cluster commits, and waits for its outcome.
   func askForChange(of member: Member, within limit: UInt64) -> ClientOperation.State {
-    let number = ask(
-      .refreshEndpoints(
-        EndpointRefreshed(
-          node: member.id, endpoints: member.record.endpoints,
-          apiserverReady: !member.apiserverReady, version: member.record.versionField)))
+    let number = ask(member.harmlessChange)
     run(for: limit) { $0.operations[number].state != .open }
     return operations[number].state
   }
@@ -122,11 +119,21 @@ extension World {
       }
     }
     let alive = Set(truth.nodes.map(\.id)).subtracting(workload.lostNodes)
-    let ideal = Observation(reachable: alive, caughtUp: alive, alive: alive)
+    let ideal = Observation(fit: alive)
     if let wanted = RolePolicy.next(truth, leader: leader.id, observation: ideal) {
       return "the roles should change: \(wanted)"
     }
     return nil
+  }
+}
+
+extension Member {
+  /// A command that any working cluster commits.
+  var harmlessChange: Command {
+    .refreshEndpoints(
+      EndpointRefreshed(
+        node: id, endpoints: record.endpoints, apiserverReady: !apiserverReady,
+        version: record.versionField))
   }
 }
 

@@ -63,6 +63,7 @@ extension World {
       boot: UInt64(node.diskBoot), nonce: node.dice.next(), format: UInt32(EventType.newestFormat))
     settings.acknowledgedBeforeLoss = node.lostUpTo
     settings.greeting = node.greeting
+    if options.datastoreBug == .givesUpSlowElections { settings.raft.toleratesSlowDisks = false }
     options.faultInjection?.options?(&settings)
     let wholeLog = options.plantedBug == .foldsUncommitted ? node.disk.lastIndex : nil
     let cluster = try node.disk.fold(through: wholeLog)
@@ -171,7 +172,7 @@ extension World {
         if node.seen.leads { node.seen.heard[from] = node.seen.ledFor }
         node.host.delays.heard(from, in: message.term, at: clock.monotonic.nanoseconds)
       }
-      try take(input, by: node, running, at: clock)
+      try take(altered(input, at: running), by: node, running, at: clock)
     }
     if clock.monotonic >= running.replica.deadline { try take(.tick, by: node, running, at: clock) }
     var effects = running.replica.takeEffects()
@@ -318,6 +319,7 @@ extension World {
     case .campaign: "campaign"
     case .datastore(let progress): "the datastore follows the roles of \(progress.rolesIndex)"
     case .handOver: "hand over"
+    case .prepareToStop: "prepare to stop"
     case .acceptLoss: "accept the loss of missing nodes"
     case .greeted(let peer, let greeting): "\(peer) greets, boot \(greeting.boot)"
     }

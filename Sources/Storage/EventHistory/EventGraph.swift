@@ -161,9 +161,6 @@ extension String {
 extension Facts {
   /// Returns how many more voters may fail, as recorded.
   static func canLose(_ cluster: Cluster) -> Int {
-    FaultTolerance(
-      voters: cluster.voters, outgoing: cluster.outgoingVoters,
-      healthy: cluster.healthyVoters
-    ).canLose
+    Verdict(cluster, Observation(recorded: cluster)).canLose
   }
 }

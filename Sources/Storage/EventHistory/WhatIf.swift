@@ -1,11 +1,9 @@
-// Predicts the result of a change. Commands and failures are simulated on a copy of the state, with
-// the functions that the cluster itself uses: `decide` accepts or refuses, `RolePolicy` moves
-// roles, `FaultTolerance` says how many nodes may fail. Nothing is written.
+// The answer of `what-if` and of every preview: a `WhatIfSimulation` in words. Nothing is written.
 
 package import Basics
 package import Membership
 package import PlainText
-import Projections
+package import Projections
 
 /// A change to simulate.
 package enum WhatIfChange: Hashable, Sendable {
@@ -17,8 +15,10 @@ package enum WhatIfChange: Hashable, Sendable {
   case promote(String)
   case demote(String)
   case fail([String])
-  /// The nodes fail and come back.
+  /// The nodes are shut down, and come back.
   case reboot([String])
+  /// The node enters maintenance, is switched off, and comes back.
+  case maintenance(String)
   case join(count: Int, role: NodeRole)
   case loseZone(String)
   /// Changes settings of the cluster.
@@ -36,6 +36,7 @@ package enum WhatIfChange: Hashable, Sendable {
     case ("demote", 1): self = .demote(names[0])
     case ("fail", 1...): self = .fail(names)
     case ("reboot", 1...): self = .reboot(names)
+    case ("maintenance", 1): self = .maintenance(names[0])
     case ("lose-zone", 1): self = .loseZone(names[0])
     case ("unset", 1...): self = try Self.changing(names.map { Setting($0, nil) })
     case ("set", 1...):
@@ -78,8 +79,8 @@ package enum WhatIfChange: Hashable, Sendable {
   private static var usageError: HistoryQueryError {
     HistoryQueryError(
       "the change must be one of: remove NODE, leave NODE, promote NODE, demote NODE, "
-        + "fail NODE,NODE, reboot NODE, join 2 voters, join 3 workers, lose-zone DOMAIN, "
-        + "policy voters 1, set KEY=VALUE, unset KEY")
+        + "fail NODE,NODE, reboot NODE, maintenance NODE, join 2 voters, join 3 workers, "
+        + "lose-zone DOMAIN, policy voters 1, set KEY=VALUE, unset KEY")
   }
 }
 
@@ -90,6 +91,7 @@ package struct WhatIf: Sendable {
     package var isHighlyAvailable: Bool
     package var canLose: Int
     package var quorumHeld: Bool
+    package var takesWrites: Bool
     package var sentence: String
     package var voters: [String]
     package var standbys: [String]
@@ -110,8 +112,12 @@ package struct WhatIf: Sendable {
   /// The names of the nodes that the change takes away for good.
   package private(set) var lostNodes: [String] = []
 
+  /// The node that goes, if it may have the only copy of some objects.
+  package private(set) var lastCopy: LastCopyRisk?
+
+  /// Whether the change stops one of the two Raft groups, or is refused because it would.
   package var losesQuorum: Bool {
-    (before.quorumHeld && !(after.quorumHeld && meanwhile?.quorumHeld != false))
+    [meanwhile, after].contains { $0.map(before.losesQuorum) ?? false }
       || refusals.contains { $0.preventsLoss }
   }
   /// Whether the change costs high availability, the quorum or the last API server. Losing the
@@ -119,7 +125,7 @@ package struct WhatIf: Sendable {
   package var costsAvailability: Bool {
     before.isHighlyAvailable && !after.isHighlyAvailable
       || !removesLostNode && before.voters.count >= 3 && after.voters.count < 3
-      || before.quorumHeld && !after.quorumHeld
+      || before.losesQuorum(to: after)
       || !before.endpoints.isEmpty && after.endpoints.isEmpty
   }
   /// Whether the change removes a node that is lost: without force, one that is alive is not
@@ -131,17 +137,12 @@ package struct WhatIf: Sendable {
   }
 
   /// - Parameters:
-  ///   - unreachable: the names of unreachable nodes, besides those that the log suspects.
-  ///   - uncounted: the names of voters that are not healthy now, reachable or not.
-  ///   - alive: the names of nodes that count as alive although they are unreachable.
-  ///   - seen: the names of nodes in contact, even if the log suspects them.
+  ///   - observation: what the leader observes; nil to go by the log alone.
   ///   - basis: the source of this information.
   package init(
-    _ change: WhatIfChange, on cluster: Cluster, unreachable: Set<String> = [],
-    unhealthy: Set<String> = [], alive: Set<String> = [], inContact: Set<String> = [], basis: String
+    _ change: WhatIfChange, on cluster: Cluster, observation: Observation? = nil, basis: String
   ) throws(HistoryQueryError) {
-    var simulation = WhatIfSimulation(
-      cluster, unreachable: unreachable, unhealthy: unhealthy, alive: alive, inContact: inContact)
+    var simulation = WhatIfSimulation(cluster, observation)
     before = simulation.summary
     self.basis = basis
     changeText = change.words
@@ -149,7 +150,13 @@ package struct WhatIf: Sendable {
     try Self.simulate(change, on: cluster, &simulation, &meanwhile)
     simulation.settle()
     after = simulation.summary
-    steps = simulation.steps
+    steps = simulation.steps.map { step in
+      switch step {
+      case .note(let text): text
+      case .event(let recorded, let before, let after):
+        "\(recorded.envelope.event.type.name): \(recorded.effect(from: before, to: after))"
+      }
+    }
     refusals = simulation.refusals
     leaderMoves = simulation.leaderMoves
     switch change {
@@ -160,6 +167,11 @@ package struct WhatIf: Sendable {
     default: break
     }
     lostNodes = lostNodes.compactMap { cluster.node(matching: $0)?.name }
+    var going = lostNodes
+    if case .demote(let name) = change { going = [name] }
+    if let observation, going.count == 1, let member = cluster.node(matching: going[0]) {
+      lastCopy = LastCopyRisk(of: member.id, in: cluster, observation)
+    }
   }
 
   /// Returns the warning that the data of these claims goes with a node.
@@ -182,10 +194,20 @@ package struct WhatIf: Sendable {
       simulation.lose(try nodesNamed(names, in: cluster))
     case .reboot(let names):
       let members = try nodesNamed(names, in: cluster)
-      simulation.lose(members)
+      simulation.stop(members)
       simulation.settle()
       meanwhile = simulation.summary
       simulation.restore(members)
+    case .maintenance(let name):
+      let member = try nodeNamed(name, in: cluster)
+      simulation.setMaintenance(of: member, on: true)
+      simulation.lose([member])
+      simulation.settle()
+      meanwhile = simulation.summary
+      simulation.restore([member])
+      if simulation.cluster.node(member.id)?.maintenance != nil {
+        simulation.setMaintenance(of: member, on: false)
+      }
     case .loseZone(let zone):
       let members = cluster.nodes.filter { $0.isActive && $0.record.failureDomain == zone }
       guard !members.isEmpty else {
@@ -205,6 +227,7 @@ package struct WhatIf: Sendable {
   package var text: String {
     func line(_ summary: ClusterSummary) -> String {
       "\(summary.isHighlyAvailable ? "yes" : "no") · \(summary.sentence)"
+        + (summary.quorumHeld && !summary.takesWrites ? " · the datastore takes no writes" : "")
     }
     var text = "what if \(changeText)? (\(basis); nothing is changed)\n"
     text += "  high-availability now:   \(line(before))\n"
@@ -222,9 +245,10 @@ package struct WhatIf: Sendable {
       text += "  The quorum is lost already"
       text += after.quorumHeld ? ".\n" : ": nothing can be decided until enough voters are back.\n"
     } else if losesQuorum {
-      let isBack = after.quorumHeld && meanwhile?.quorumHeld == false
+      let isBack = !before.losesQuorum(to: after) && meanwhile.map(before.losesQuorum) == true
       text += "  This would cost the quorum\(isBack ? " while it lasts" : " or the last copy").\n"
     }
+    if let lastCopy { text += "  \(lastCopy.warning)\n" }
     return text
   }
 
@@ -250,6 +274,26 @@ package struct WhatIf: Sendable {
   }
 }
 
+extension WhatIf.ClusterSummary {
+  fileprivate func losesQuorum(to later: Self) -> Bool {
+    quorumHeld && !later.quorumHeld || takesWrites && !later.takesWrites
+  }
+}
+
+extension WhatIfSimulation {
+  /// The current situation.
+  fileprivate var summary: WhatIf.ClusterSummary {
+    let health = ObservedHealth(observer: cluster.leader ?? NodeID(1), observation: observation)
+    let available = HighAvailability(cluster, observedHealth: health)
+    return WhatIf.ClusterSummary(
+      isHighlyAvailable: available.isHighlyAvailable, canLose: available.canLose,
+      quorumHeld: available.quorumHeld, takesWrites: available.verdict.takesWrites,
+      sentence: available.sentence, voters: cluster.nodes(.voter).map(\.name),
+      standbys: cluster.nodes(.standby).map(\.name),
+      endpoints: EndpointList(cluster).apiservers.map(\.description))
+  }
+}
+
 extension WhatIfChange {
   var words: String {
     switch self {
@@ -263,6 +307,7 @@ extension WhatIfChange {
     case .reboot(let names):
       "\(PlainText.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
         + (names.count == 1 ? "comes back" : "come back")
+    case .maintenance(let name): "\(name) is away for maintenance and comes back"
     case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"
     case .loseZone(let zone): "the failure domain \(zone) is lost"
     case .policy(let change): "the policy says \(change.words)"
@@ -286,7 +331,7 @@ extension Refusal {
   /// Whether the refused command would cost the quorum or the last copy of the log.
   fileprivate var preventsLoss: Bool {
     switch self {
-    case .quorumLoss, .lastControlPlane, .noSuccessor: true
+    case .quorumLoss, .lastControlPlane, .noSuccessor, .lastCopy: true
     default: false
     }
   }

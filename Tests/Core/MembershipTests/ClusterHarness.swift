@@ -14,6 +14,9 @@ struct ClusterHarness {
   var reachable: Set<NodeID>?
   var caughtUp: Set<NodeID>?
   var alive: Set<NodeID>?
+  /// Reachable nodes that are not fit.
+  var unfit: [NodeID: Fitness] = [:]
+  var troubled: Set<NodeID> = []
   /// The nodes whose version of muster reads only the first event schema.
   var outdated: Set<NodeID> = []
 
@@ -38,10 +41,13 @@ struct ClusterHarness {
     let leader = cluster.leader.map { [$0] } ?? []
     let up = (self.reachable ?? all).union(leader)
     let current = all.subtracting(outdated).map { ($0, UInt32(EventType.newestFormat)) }
-    return Observation(
-      reachable: up, caughtUp: (caughtUp ?? up).union(leader),
-      alive: alive ?? Set(cluster.nodes.map(\.id)),
+    var observation = Observation(
+      fitness: [:], alive: alive ?? Set(cluster.nodes.map(\.id)),
       formats: Dictionary(uniqueKeysWithValues: current), clock: clock)
+    let ready = (caughtUp ?? up).union(leader)
+    for id in up { observation[id] = unfit[id] ?? (ready.contains(id) ? .fit : .behind) }
+    observation.troubled = troubled
+    return observation
   }
 
   /// Returns the index of the event that admitted node n.
@@ -166,4 +172,8 @@ func record(_ n: Int, _ role: NodeRole = .controlPlane, domain: String = "1") ->
   NodeRecord(
     id: NodeID(UInt64(n)), name: "n\(n)", role: role, endpoints: endpoints(n, role), key: key(n),
     failureDomain: domain, version: "0.1.0")
+}
+
+extension Observation {
+  var reachable: Set<NodeID> { nodes(where: \.isReachable) }
 }

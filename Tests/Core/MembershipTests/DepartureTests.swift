@@ -47,7 +47,7 @@ import Testing
     var harness = try ClusterHarness.controlPlane(2)
     #expect(harness.roles() == ["n1 voter", "n2 standby"])
     harness.caughtUp = [NodeID(1)]
-    #expect(throws: Refusal.noSuccessor("n1", candidates: ["n2"])) {
+    #expect(throws: Refusal.noSuccessor("n1", obstacles: ["n2 is not caught up"])) {
       try harness.submit(.leave(NodeID(1)))
     }
     harness.caughtUp = nil

@@ -108,21 +108,21 @@ func inconsistency(
     #expect(inconsistency(harness, .nodeLeft(NodeLeft(node: NodeID(3)))) == nil)
   }
 
-  @Test("A node is suspected at most six times an hour")
+  @Test("A node that flaps is always suspected, and needs longer to recover")
   func damped() throws {
     var harness = try ClusterHarness.controlPlane(3)
     let node = NodeID(2)
-    let first = harness.now
-    for _ in 0..<6 {
+    var factors: [Int?] = []
+    for _ in 0..<8 {
       try harness.submit(.suspect(node))
+      factors.append(harness.cluster.node(node)?.recoveryFactor)
       try harness.submit(.recover(node))
       harness.now = harness.now + .seconds(60)
     }
-    #expect(throws: Refusal.suspectedTooOften("n2", since: first)) {
-      try harness.submit(.suspect(node))
-    }
-    harness.now = first + .seconds(3600)
-    #expect(throws: Never.self) { try harness.submit(.suspect(node)) }
+    #expect(factors == [1, 1, 1, 2, 4, 8, 8, 8])
+    harness.now = harness.now + .seconds(3600)
+    try harness.submit(.suspect(node))
+    #expect(harness.cluster.node(node)?.recoveryFactor == 1)
     #expect(
       try harness.submit(.suspect(node))
         == .already(

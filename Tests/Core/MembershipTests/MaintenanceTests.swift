@@ -85,8 +85,11 @@ import Testing
   func yields() throws {
     var harness = try ClusterHarness.controlPlane(4)
     func yields(_ node: UInt64) -> Bool {
-      RolePolicy.shouldTransferLeadership(
-        harness.cluster, leader: NodeID(node), observation: harness.observation)
+      let (cluster, observation) = (harness.cluster, harness.observation)
+      return RolePolicy.successor(cluster, leader: NodeID(node), observation: observation).map {
+        RolePolicy.shouldTransferLeadership(
+          cluster, leader: NodeID(node), to: $0, observation: observation)
+      } ?? false
     }
     #expect(!yields(1))
     try enter(&harness, "n1")

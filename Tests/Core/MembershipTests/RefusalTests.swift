@@ -40,9 +40,11 @@ import Testing
       .lastControlPlane("n1", dependents: 0), .nodeUnreachable("n3"),
       .lastControlPlane("n1", dependents: 2), loss(.now, ["n1", "n2", "n3"], ["n1"]),
       loss(.after, ["n1", "n2", "n4"], []), loss(.after, ["n1", "n2", "n4", "n5"], ["n1", "n2"]),
-      .noSuccessor("n1", candidates: ["n2"]), .noSuccessor("n1", candidates: ["n2", "n3"]),
+      .noSuccessor("n1", obstacles: ["n2 is not caught up"]),
+      .noSuccessor("n1", obstacles: ["n2 is out of contact", "n3 is suspected"]),
+      .lastCopy("n1", unready: ["n2"]),
       .busy("the departure of n2, which began at index 17,"),
-      .suspectedTooOften("n2", since: time), .rolesInvalid("no voter would remain"), .notFormed,
+      .rolesInvalid("no voter would remain"), .notFormed,
       .policyInvalid(Policy(voters: 4).invalidReason ?? ""),
       .policyInvalid(Policy(standbys: 9).invalidReason ?? ""),
       .policyInvalid(Policy(suspectAfter: 5).invalidReason ?? ""), .notInMaintenance("n2"),
@@ -78,7 +80,7 @@ import Testing
   func codes() {
     let byCode = Dictionary(grouping: everyKind, by: \.code)
     for (_, kinds) in byCode { #expect(Set(kinds.map(\.exitCode)).count == 1) }
-    #expect(byCode.count == 36)
+    #expect(byCode.count == 35)
     #expect(everyKind.allSatisfy { [1, 2, 3, 5, 6, 7].contains($0.exitCode.rawValue) })
   }
 }

@@ -187,7 +187,9 @@ import Testing
     #expect(throws: loss) { try harness.submit(demote(1)) }
     harness = try ClusterHarness.controlPlane(2)
     harness.caughtUp = [NodeID(1)]
-    #expect(throws: Refusal.noSuccessor("n1", candidates: ["n2"])) { try harness.submit(demote(1)) }
+    #expect(throws: Refusal.noSuccessor("n1", obstacles: ["n2 is not caught up"])) {
+      try harness.submit(demote(1))
+    }
   }
 
   @Test("A node that is being demoted can neither leave nor be promoted")

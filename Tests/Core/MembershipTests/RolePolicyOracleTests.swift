@@ -34,7 +34,7 @@ import Testing
       }
       let up = Set(places.indices.filter { !places[$0].lost }.map { members[$0].id })
       leader = members[lead].id
-      observation = Observation(reachable: up, caughtUp: up, alive: up)
+      observation = Observation(fit: up)
       cluster = Cluster(
         id: ClusterID(1), incarnation: 1, formed: start, nodes: members, leader: leader, term: 1,
         policy: policy, lastIndex: 100, lastTime: start)

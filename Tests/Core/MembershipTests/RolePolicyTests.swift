@@ -24,7 +24,7 @@ import Testing
     guard let lead = pieces.first?.domain == "2" ? able.last : able.first else { return nil }
     let start = Timestamp(milliseconds: 1000)
     var members: [Member] = []
-    var observation = Observation(reachable: [], caughtUp: [], alive: [])
+    var observation = Observation(fit: [])
     for (i, piece) in pieces.enumerated() {
       // Ids decrease while join indexes increase, so that a mix-up of the two is found.
       let n = 20 - i
@@ -34,8 +34,8 @@ import Testing
           record: record(n, domain: piece.domain), joined: start, joinIndex: UInt64(i + 1),
           datastoreRole: piece.role, suspectedSince: piece.health.suspected ? start : nil,
           endpointIndex: UInt64(i + 1)))
-      if piece.health.reachable { observation.reachable.insert(id) }
-      if piece.health.caughtUp { observation.caughtUp.insert(id) }
+      if piece.health.reachable { observation[id] = .behind }
+      if piece.health.caughtUp { observation[id] = .fit }
     }
     let leader = members[lead].id
     let cluster = Cluster(
@@ -77,7 +77,7 @@ import Testing
   }
 
   private func fit(_ cluster: Cluster, _ observation: Observation) -> Set<NodeID> {
-    observation.caughtUp.intersection(
+    observation.nodes(where: \.hasEvents).intersection(
       cluster.controlPlane.filter { !$0.isSuspected && $0.datastoreRole != nil }.map(\.id))
   }
 

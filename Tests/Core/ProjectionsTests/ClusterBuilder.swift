@@ -3,6 +3,7 @@
 import Basics
 import FoundationEssentials
 import Membership
+import Projections
 import Testing
 
 /// Builds a cluster event by event.
@@ -125,4 +126,23 @@ func expect(_ text: String, matches path: String, _ location: SourceLocation = #
   }
   let expected = String(decoding: try Data(contentsOf: url), as: UTF8.self)
   #expect(text == expected, "Fixtures/\(path)", sourceLocation: location)
+}
+
+extension ObservedHealth {
+  /// Creates a node's view in which these nodes are fit. Others in recent contact are behind.
+  init(
+    observer: NodeID, hasLeader: Bool, fit: Set<NodeID>,
+    observations: [NodeID: NodeObservation] = [:], unobserved: Set<NodeID> = [],
+    age: Duration = .zero, stalledElection: StalledElection? = nil
+  ) {
+    var observation = Observation(fit: hasLeader ? fit : fit.intersection([observer]))
+    observation.hasLeader = hasLeader
+    for (id, seen) in observations where hasLeader && seen.ready && !fit.contains(id) {
+      observation[id] = .behind
+    }
+    for id in unobserved { observation[id] = .unknown }
+    self.init(
+      observer: observer, observation: observation, observations: observations, age: age,
+      stalledElection: stalledElection)
+  }
 }

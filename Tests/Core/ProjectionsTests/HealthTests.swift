@@ -23,7 +23,7 @@ import Testing
     return HealthFacts(
       cluster: builder.cluster,
       observedHealth: ObservedHealth(
-        observer: NodeID(1), hasLeader: true, healthyVoters: nodes(1, 2, 3), observations: sightings
+        observer: NodeID(1), hasLeader: true, fit: nodes(1, 2, 3), observations: sightings
       ),
       isConfirmed: true, replicas: replicas, comparedAt: builder.cluster.lastIndex, divergent: [],
       endpointIndexes: [NodeID(4): builder.cluster.endpointIndex])
@@ -66,22 +66,21 @@ import Testing
   static let cases: [Case] = [
     Case(
       testDescription: "no leader", fails: ["leader", "voters", "roles"], says: "none is known"
-    ) { $0.observedHealth.hasLeader = false },
+    ) { $0.observedHealth.observation.hasLeader = false },
     Case(
       testDescription: "a leader that does not confirm", fails: ["leader"],
       says: "n1 did not confirm in time"
     ) { $0.isConfirmed = false },
     Case(testDescription: "a voter that does not count", fails: ["voters"], says: "not n3: 2 of 3")
     {
-      $0.observedHealth.healthyVoters = nodes(1, 2)
+      $0.observedHealth.observation = Observation(fit: nodes(1, 2))
     },
     Case(
       testDescription: "a voter that is not observed yet", fails: ["voters", "roles"],
       says: "n3 was not heard from yet"
     ) {
-      $0.observedHealth.healthyVoters = nodes(1, 2)
       $0.observedHealth.observations[NodeID(3)] = nil
-      $0.observedHealth.unobserved = nodes(3)
+      $0.observedHealth.observation[NodeID(3)] = .unknown
     },
     Case(
       testDescription: "a node that is behind", fails: ["applied"], says: "n1 is 257 entries behind"
@@ -99,7 +98,7 @@ import Testing
       $0.cluster = builder.cluster
       $0.endpointIndexes[NodeID(4)] = builder.cluster.endpointIndex
       $0.replicas[1] = .init(name: "n2", problem: "refused")
-      $0.observedHealth.healthyVoters = nodes(1, 3)
+      $0.observedHealth.observation = Observation(fit: nodes(1, 3))
       $0.observedHealth.observations[NodeID(2)]?.ready = false
     },
     Case(
@@ -139,13 +138,13 @@ import Testing
       var builder = ClusterBuilder(controlPlane: 4)
       builder.assign([3: .standby, 4: .voter], cause: .replaced, joint: true, settle: false)
       $0.cluster = builder.cluster
-      $0.observedHealth.healthyVoters = nodes(1, 2, 3, 4)
+      $0.observedHealth.observation = Observation(fit: nodes(1, 2, 3, 4))
     },
     Case(testDescription: "pending role changes", fails: ["roles"], says: "pending: n4 standby") {
       var builder = ClusterBuilder(controlPlane: 3)
       builder.join(4)
       $0.cluster = builder.cluster
-      $0.observedHealth.healthyVoters = nodes(1, 2, 3, 4)
+      $0.observedHealth.observation = Observation(fit: nodes(1, 2, 3, 4))
     },
   ]
 
@@ -174,7 +173,7 @@ import Testing
       HighAvailability(
         ClusterBuilder(controlPlane: count).cluster,
         observedHealth: ObservedHealth(
-          observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy)
+          observer: NodeID(1), hasLeader: hasLeader, fit: healthy)
       ).warning
     }
     #expect(warning(1, healthy: nodes(1)) == nil)

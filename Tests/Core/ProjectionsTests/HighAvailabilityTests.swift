@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct HighAvailabilityTests {
   private func seen(_ healthy: Set<NodeID>, hasLeader: Bool = true) -> ObservedHealth {
-    ObservedHealth(observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy)
+    ObservedHealth(observer: NodeID(1), hasLeader: hasLeader, fit: healthy)
   }
 
   @Test("Yes needs three voters of which any may fail, in the log and as observed")
@@ -55,9 +55,9 @@ import Testing
     let one = HighAvailability(builder.cluster, observedHealth: seen(nodes(1, 2)))
     #expect(one.quorumHeld && one.critical == ["n1", "n2"])
     var behind = seen(nodes(1))
-    behind.observations[NodeID(2)] = .init(ready: true, contactAge: .milliseconds(3))
+    behind.observation[NodeID(2)] = .behind
     #expect(HighAvailability(builder.cluster, observedHealth: behind).quorumHeld)
-    behind.unhealthyReasons[NodeID(2)] = .disk
+    behind.observation[NodeID(2)] = .stalled
     #expect(!HighAvailability(builder.cluster, observedHealth: behind).quorumHeld)
   }
 
@@ -202,7 +202,7 @@ import Testing
     let answer = HighAvailability(
       builder.cluster,
       observedHealth: ObservedHealth(
-        observer: NodeID(2), hasLeader: true, healthyVoters: nodes(1, 2, 3), age: .milliseconds(7)))
+        observer: NodeID(2), hasLeader: true, fit: nodes(1, 2, 3), age: .milliseconds(7)))
     #expect(!answer.recorded.isHighlyAvailable && answer.recorded.healthy == ["n1", "n2"])
     #expect(answer.observed?.verdict.isHighlyAvailable == true)
     #expect(answer.observed?.by == "n2" && answer.observed?.age == .milliseconds(7))

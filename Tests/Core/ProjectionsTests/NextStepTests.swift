@@ -9,7 +9,7 @@ import Testing
 struct NextStepTests {
   /// Returns the report of n1, which leads and finds all other nodes ready except the given ones.
   private func report(
-    _ builder: ClusterBuilder, silent: [Int: Int64?] = [:], hindered: [Int: UnhealthyReason] = [:],
+    _ builder: ClusterBuilder, silent: [Int: Int64?] = [:], hindered: [Int: Fitness] = [:],
     hasLeader: Bool = true, unseen: Set<NodeID> = [], after seconds: Int64 = 125
   ) -> StatusReport {
     var sightings: [NodeID: ObservedHealth.NodeObservation] = [:]
@@ -24,12 +24,15 @@ struct NextStepTests {
         if hindered[n] == nil, member.isControlPlane { healthy.insert(member.id) }
       }
     }
-    let reasons = hindered.map { (NodeID(UInt64($0)), $1) }
+    var health = ObservedHealth(
+      observer: NodeID(1), hasLeader: hasLeader, fit: healthy, observations: sightings,
+      unobserved: unseen)
+    for (number, fitness) in hindered {
+      health.observation[NodeID(UInt64(number))] = fitness
+      health.observations[NodeID(UInt64(number))]?.isLinkClosed = fitness == .unlinked
+    }
     return StatusReport(
-      builder.cluster, now: builder.now + .seconds(seconds),
-      observedHealth: ObservedHealth(
-        observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy, observations: sightings,
-        unobserved: unseen, unhealthyReasons: Dictionary(uniqueKeysWithValues: reasons)),
+      builder.cluster, now: builder.now + .seconds(seconds), observedHealth: health,
       basis: .confirmed
     )
   }
@@ -77,14 +80,14 @@ struct NextStepTests {
     #expect(
       back.problems.map(\.observed)
         == ["observed by n1: in contact again, and counts once contact is stable"])
-    #expect(report(builder, hindered: [3: .forgotten]).next == nil, "it is still catching up")
+    #expect(report(builder, hindered: [3: .abstaining]).next == nil, "it is still catching up")
     for silence in [1000, 12_000] as [Int64] {
       #expect(report(builder, silent: [3: silence]).next?.hasPrefix("bring n3 back (") == true)
     }
     #expect(
-      report(builder, hindered: [3: .disk]).next
+      report(builder, hindered: [3: .stalled]).next
         == "make room on the disk of n3 (muster doctor there says where)")
-    var dead = report(builder, silent: [3: 12_000], hindered: [3: .disk])
+    var dead = report(builder, silent: [3: 12_000], hindered: [3: .stalled])
     dead.add([
       Alert(ConditionID(kind: Alert.kubernetes), text: "the kubelet ends on n3", fix: "look on n3")
     ])
@@ -116,7 +119,7 @@ struct NextStepTests {
     let builder = ClusterBuilder(controlPlane: 3)
     let late = ObservedHealth.NodeObservation(ready: true, contactAge: .milliseconds(1_400))
     let observedHealth = ObservedHealth(
-      observer: NodeID(2), hasLeader: true, healthyVoters: [NodeID(1), NodeID(2), NodeID(3)],
+      observer: NodeID(2), hasLeader: true, fit: [NodeID(1), NodeID(2), NodeID(3)],
       observations: [NodeID(1): late, NodeID(3): late])
     let report = StatusReport(
       builder.cluster, now: builder.now, observedHealth: observedHealth, basis: .confirmed)
@@ -132,7 +135,7 @@ struct NextStepTests {
     var two = ClusterBuilder(controlPlane: 2)
     two.append(.leaderElected(LeaderElected(node: NodeID(1))))
     let observedHealth = ObservedHealth(
-      observer: NodeID(2), hasLeader: false, healthyVoters: nodes(2))
+      observer: NodeID(2), hasLeader: false, fit: nodes(2))
     let standby = StatusReport(
       two.cluster, now: two.now, observedHealth: observedHealth, basis: .confirmed)
     #expect(standby.next?.hasPrefix("nothing is decided without n1: ") == true)
@@ -142,7 +145,7 @@ struct NextStepTests {
   func works() {
     var builder = ClusterBuilder(controlPlane: 3)
     for n in 1...3 { builder.suspect(n) }
-    let weak = report(builder, hindered: [2: .forgotten])
+    let weak = report(builder, hindered: [2: .abstaining])
     #expect(weak.highAvailability.quorumHeld && weak.next == nil)
     #expect(
       weak.highAvailability.sentence == "can lose: 0 more nodes · n2 and n3 do not count now")
@@ -154,7 +157,7 @@ struct NextStepTests {
   @Test("A node whose link closed is not ready, and is not reported as in contact")
   func closedLink() {
     var builder = ClusterBuilder(controlPlane: 3)
-    let report = report(builder, hindered: [3: .link])
+    let report = report(builder, hindered: [3: .unlinked])
     #expect(report.nodes.rows.map(\.state) == [.ready, .ready, .notReady])
     #expect(
       report.problems.map(\.sentence)
@@ -162,8 +165,8 @@ struct NextStepTests {
     #expect(report.next?.hasPrefix("bring n3 back") == true)
     // A node that was a worker in between has no log yet, like any new node.
     builder = ClusterBuilder(controlPlane: 4)
-    #expect(self.report(builder, hindered: [4: .forgotten]).problems.isEmpty)
-    #expect(self.report(builder, hindered: [3: .forgotten]).problems.count == 1)
+    #expect(self.report(builder, hindered: [4: .abstaining]).problems.isEmpty)
+    #expect(self.report(builder, hindered: [3: .abstaining]).problems.count == 1)
   }
 
   @Test("A node that is not observed yet is neither unreachable nor healthy, and needs no action")

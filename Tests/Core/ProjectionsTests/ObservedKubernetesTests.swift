@@ -29,7 +29,7 @@ import Testing
   ) -> (status: StatusReport, failures: [String]) {
     let alive = (1...4).filter { $0 != dead }.map { NodeID(UInt64($0)) }
     var health = ObservedHealth(
-      observer: NodeID(1), hasLeader: true, healthyVoters: Set(alive).subtracting([NodeID(4)]),
+      observer: NodeID(1), hasLeader: true, fit: Set(alive).subtracting([NodeID(4)]),
       observations: Dictionary(
         uniqueKeysWithValues: alive.map { ($0, .init(ready: true, contactAge: .milliseconds(5))) }))
     health.kubernetes = ObservedKubernetes(nodes: nodes, readyServers: servers)

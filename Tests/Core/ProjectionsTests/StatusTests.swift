@@ -17,7 +17,7 @@ import Testing
         index: member.isControlPlane ? builder.cluster.lastIndex - (isHealthy ? 0 : 3) : nil)
     }
     return ObservedHealth(
-      observer: NodeID(1), hasLeader: hasLeader, healthyVoters: healthy, observations: sightings,
+      observer: NodeID(1), hasLeader: hasLeader, fit: healthy, observations: sightings,
       age: .milliseconds(12))
   }
 
@@ -152,9 +152,10 @@ import Testing
     var behind = observedHealth(builder, healthy: nodes(1, 2, 3))
     behind.observations[NodeID(4)] = .init(ready: true, contactAge: .milliseconds(5), index: index)
     for (reason, words) in [
-      (.disk, "its disk takes no writes"), (nil, "it does not count yet"),
-    ] as [(UnhealthyReason?, String)] {
-      behind.unhealthyReasons[NodeID(4)] = reason
+      (.stalled, "its disk takes no writes"), (.slow, "its disk is far too slow"),
+      (.behind, "it does not count yet"),
+    ] as [(Fitness, String)] {
+      behind.observation[NodeID(4)] = reason
       #expect(sentences(behind).last == "n4: observed by n1: in contact, but \(words)")
     }
   }

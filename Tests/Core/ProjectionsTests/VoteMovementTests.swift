@@ -1,3 +1,4 @@
+import Basics
 import Membership
 import Testing
 
@@ -5,27 +6,41 @@ import Testing
 
 @Suite("The vote of a node in maintenance")
 struct VoteMovementTests {
-  private func movement(_ builder: ClusterBuilder, of n: UInt64, leader: UInt64 = 1)
-    -> VoteHandover?
+  /// Returns what is said of a node that has just entered maintenance. n1 leads.
+  private func handover(of number: UInt64, among count: Int, unfit: [UInt64: Fitness] = [:]) throws
+    -> VoteHandover
   {
-    builder.cluster.node(NodeID(n)).map {
-      VoteHandover($0, builder.cluster, leader: NodeID(leader))
-    }
+    var builder = ClusterBuilder(controlPlane: count)
+    builder.append(.maintenanceEntered(MaintenanceEntered(node: NodeID(number), until: nil)))
+    var observation = Observation(recorded: builder.cluster)
+    for (number, fitness) in unfit { observation[NodeID(number)] = fitness }
+    return VoteHandover(
+      try #require(builder.cluster.node(NodeID(number))), builder.cluster, observation)
   }
 
   @Test("The operator waits only if another node can take the vote or the leadership")
-  func waits() {
-    for (count, isDone) in [(3, true), (4, false)] {
-      var builder = ClusterBuilder(controlPlane: count)
-      builder.append(.maintenanceEntered(MaintenanceEntered(node: NodeID(3), until: nil)))
-      #expect(movement(builder, of: 3)?.isDone == isDone, "\(count) nodes")
-      #expect(movement(builder, of: 3)?.sentence.hasPrefix("n3 keeps its vote") == true)
-      #expect(movement(builder, of: 3, leader: 3)?.isDone == false)
-    }
-    var both = ClusterBuilder(controlPlane: 4)
-    for n in [3, 4] as [UInt64] {
-      both.append(.maintenanceEntered(MaintenanceEntered(node: NodeID(n), until: nil)))
-    }
-    #expect(movement(both, of: 3)?.isDone == true)
+  func waits() throws {
+    let kept = try handover(of: 3, among: 3)
+    #expect(
+      kept.outcome == .done && !kept.mayImprove && kept.sentence.hasPrefix("n3 keeps its vote"))
+    #expect(try handover(of: 3, among: 4).outcome == .underWay)
+    #expect(try handover(of: 1, among: 3).outcome == .underWay)
+    let unfit = try handover(of: 3, among: 4, unfit: [4: .slow])
+    #expect(unfit.outcome == .done && unfit.mayImprove)
+  }
+
+  @Test("A handover that is not finished is no success")
+  func unfinished() throws {
+    let moving = try handover(of: 1, among: 2)
+    #expect(moving.exitCode == .timedOut && moving.sentence.hasPrefix("do not switch off n1 yet"))
+  }
+
+  @Test("A node without which no write succeeds must stay on, and the reason is named")
+  func indispensable() throws {
+    let ofTwo = try handover(of: 1, among: 2, unfit: [2: .slow])
+    #expect(
+      ofTwo.exitCode == .dangerous && ofTwo.sentence.contains("n2 has a disk that is far too slow"))
+    let ofThree = try handover(of: 2, among: 3, unfit: [3: .noDatastore])
+    #expect(ofThree.exitCode == .dangerous && ofThree.sentence.hasPrefix("do not switch off n2:"))
   }
 }

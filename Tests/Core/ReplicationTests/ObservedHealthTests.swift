@@ -20,7 +20,7 @@ import Testing
     #expect(bench.replicas[2].observedHealth.unobserved == [bench.ids[1]])
     for _ in 0..<12 { bench.advance(.milliseconds(100)) }
     #expect(bench.replicas[2].observedHealth.unobserved.isEmpty)
-    #expect(bench.replicas[2].observedHealth.healthyVoters == Set(bench.ids))
+    #expect(bench.replicas[2].observation.nodes { $0 == .fit } == Set(bench.ids))
 
     for _ in 0..<200 where !bench.replicas[1].isLeader && !bench.replicas[2].isLeader {
       bench.advance(.milliseconds(50), among: [1, 2])
@@ -46,6 +46,6 @@ import Testing
     // The next regular report is a second away.
     for _ in 0..<30 { bench.advance(.milliseconds(10)) }
     #expect(bench.replicas[2].leader == bench.ids[0] && !bench.replicas[2].awaitsLeaderReport)
-    #expect(bench.replicas[2].observedHealth.healthyVoters == Set(bench.ids))
+    #expect(bench.replicas[2].observation.nodes { $0 == .fit } == Set(bench.ids))
   }
 }

@@ -33,14 +33,14 @@ import Testing
     #expect(bench.now >= start + .seconds(9) && bench.now <= start + .seconds(11))
   }
 
-  @Test("A node that reached the limit of suspicions still recovers, under any leader")
+  @Test("A node that flaps is suspected every time, and still recovers, under any leader")
   func flapping() throws {
     let bench = TestBench(3)
     let flapping = bench.ids[2]
     func advance(among nodes: Set<Int>, until isSuspected: Bool) -> Bool {
       let start = bench.now
       while bench.replicas[0].cluster.node(flapping)?.isSuspected != isSuspected {
-        guard bench.now < start + .seconds(60) else { return false }
+        guard bench.now < start + .seconds(isSuspected ? 15 : 90) else { return false }
         bench.advance(.milliseconds(200), among: nodes)
       }
       return true
@@ -48,15 +48,12 @@ import Testing
     // Leadership moves back and forth, and the last leader starts with a suspected node.
     #expect(advance(among: [0, 1], until: true))
     while !bench.replicas[1].isLeader { bench.advance(.milliseconds(200), among: [1, 2]) }
-    for _ in 0..<4 {
+    for round in 1...7 {
       #expect(advance(among: [0, 1], until: true))
+      let start = bench.now
       #expect(advance(among: [0, 1, 2], until: false))
+      #expect((bench.now - start > .seconds(19)) == (round > 3))
     }
-    // The hourly limit of suspicions is reached.
-    #expect(!advance(among: [0, 1], until: true))
-    bench.advance(.seconds(3600), among: [0, 1])
-    #expect(advance(among: [0, 1], until: true))
-    #expect(advance(among: [0, 1, 2], until: false))
   }
 
   @Test("A suspected leader recovers at once, other nodes after ten seconds of contact")

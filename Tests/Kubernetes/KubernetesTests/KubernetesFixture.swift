@@ -21,7 +21,7 @@ enum KubernetesFixture {
   /// Returns n1's view of a state: n3 is unreachable, and the last contact with the other nodes was
   /// 300 ms ago.
   static func currentView(_ state: Cluster) -> KubernetesView {
-    var health = ObservedHealth(observer: NodeID(1), hasLeader: true, healthyVoters: [])
+    var health = ObservedHealth(observer: NodeID(1), observation: Observation(fit: []))
     for id in [2, 4, 5] as [UInt64] {
       health.observations[NodeID(id)] = .init(ready: true, contactAge: .milliseconds(300))
     }

@@ -23,7 +23,7 @@ struct DatastoreSurveyTests {
       datastore: isFounded ? DatastoreFounding(index: 9, voters: ids) : nil)
     var survey = DatastoreSurvey(
       cluster: cluster,
-      health: ObservedHealth(observer: observer, hasLeader: true, healthyVoters: Set(ids)),
+      health: ObservedHealth(observer: observer, observation: Observation(fit: Set(ids))),
       answers: [:])
     var answer = DatastoreAnswer(state: isFounded ? .running : .absent, socket: "")
     if isFounded {
@@ -157,7 +157,7 @@ struct DatastoreSurveyTests {
   @Test("Without a quorum, the advice is that of the membership")
   func noQuorum() throws {
     var survey = survey()
-    survey.health.hasLeader = false
+    survey.health.observation.hasLeader = false
     survey.answers = [Self.n2: DatastoreAnswer(state: .starting, socket: "")]
     #expect(!survey.condition.available)
     #expect(try Reports(survey).status.next?.contains("muster recover") == true)

@@ -26,9 +26,9 @@ struct StatusViewTests {
     func obstacle(
       _ count: Int, healthy: [Int], hasLeader: Bool = true, basis: StatusReport.Basis = .confirmed
     ) throws -> String? {
-      let observedHealth = ObservedHealth(
-        observer: NodeID(1), hasLeader: hasLeader,
-        healthyVoters: Set(healthy.map { NodeID(UInt64($0)) }))
+      var observation = Observation(fit: Set(healthy.map { NodeID(UInt64($0)) }))
+      observation.hasLeader = hasLeader
+      let observedHealth = ObservedHealth(observer: NodeID(1), observation: observation)
       let state = DoctorTests.state((1...count).map { DoctorTests.member($0) })
       let report = StatusReport(
         state, now: DoctorTests.now, observedHealth: observedHealth, basis: basis)

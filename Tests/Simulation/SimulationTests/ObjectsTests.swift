@@ -21,6 +21,8 @@ import Testing
   /// These show only after the faults have stood still, so a short world is enough.
   static let standstillCases: [(DatastoreBug, Int, Invariant)] = [
     (.overlooksHangingSyncs, 29, .tolerance), (.advisesWithoutDatastore, 3, .advice),
+    (.givesUpSlowElections, 1, .election), (.switchesOffByLog, 1, .switchOff),
+    (.overlooksUnfitStandbys, 1, .fitVoters),
   ]
 
   @Test("The simulator finds each loss of objects that is planted", arguments: cases)

@@ -138,7 +138,7 @@ import Testing
       ["fail", "n3"], ["join", "2", "voters"], ["join", "worker"], ["lose-zone", "b"],
     ] {
       let finding = try WhatIf(
-        WhatIfChange(words), on: story.cluster, unreachable: lost, basis: "")
+        WhatIfChange(words), on: story.cluster, unreachable: lost)
       #expect(finding.exitCode == .dangerous, "\(words)")
       #expect(finding.text.contains("The quorum is lost already"), "\(finding.text)")
       #expect(finding.after.voters == finding.before.voters)
@@ -150,15 +150,15 @@ import Testing
     try alone.join(2)
     for words in [["remove", "n1"], ["leave", "n2"], ["demote", "n2"], ["remove", "n2"]] {
       let finding = try WhatIf(
-        WhatIfChange(words), on: alone.cluster, unreachable: ["n1"], basis: "")
+        WhatIfChange(words), on: alone.cluster, unreachable: ["n1"])
       #expect(finding.exitCode == .dangerous && finding.steps.isEmpty, "\(finding.text)")
     }
     let more = try WhatIf(
-      WhatIfChange(["fail", "n3"]), on: story.cluster, unreachable: lost, basis: "")
+      WhatIfChange(["fail", "n3"]), on: story.cluster, unreachable: lost)
     #expect(more.text.contains("n3 lost: there is no quorum without that either"), "\(more.text)")
     // A returning voter restores the quorum.
     let back = try WhatIf(
-      WhatIfChange(["reboot", "n1"]), on: story.cluster, unreachable: lost, basis: "")
+      WhatIfChange(["reboot", "n1"]), on: story.cluster, unreachable: lost)
     #expect(back.after.quorumHeld && back.exitCode == .success, "\(back.text)")
   }
 
@@ -167,12 +167,12 @@ import Testing
     var story = try HistoryBuilder.sample()
     let voters = story.cluster.nodes(.voter).map(\.name)
     try #require(voters.count == 3)
-    func fail(uncounted: Set<String> = []) throws -> WhatIf {
+    func fail(unfit: [String: Fitness] = [:]) throws -> WhatIf {
       try WhatIf(
-        .fail([voters[1]]), on: story.cluster, unhealthy: uncounted, basis: "")
+        .fail([voters[1]]), on: story.cluster, unreachable: [], fitness: unfit)
     }
     #expect(try fail().before.canLose == 1 && fail().exitCode == .success)
-    let silent = try fail(uncounted: [voters[2]])
+    let silent = try fail(unfit: [voters[2]: .stalled])
     #expect(silent.before.canLose == 0 && silent.before.quorumHeld, "\(silent.text)")
     #expect(silent.exitCode == .dangerous && !silent.after.quorumHeld, "\(silent.text)")
     // A voter that lost its copy of the log, as recorded, does not count either.
@@ -191,7 +191,7 @@ import Testing
     func supposed(seen: Set<String>) throws -> WhatIf {
       try WhatIf(
         .fail([voters[1].name]), on: story.cluster, unreachable: [voters[2].name],
-        unhealthy: [voters[2].name], inContact: seen, basis: "")
+        fitness: Dictionary(uniqueKeysWithValues: seen.map { ($0, .fit) }))
     }
     let alone = try supposed(seen: [voters[0].name])
     #expect(alone.before.quorumHeld)
@@ -224,7 +224,7 @@ import Testing
     {
       try WhatIf(
         .removeNode("n3", forced: forced), on: story.cluster, unreachable: unreachable,
-        alive: alive, basis: "")
+        alive: alive)
     }
     // A node that is alive, by contact now or recently, is only removed by force.
     for (unreachable, alive) in [([], []), (["n3"], ["n3"])] as [(Set<String>, Set<String>)] {

@@ -16,7 +16,7 @@ struct CautionTests {
   private func costs(
     _ story: HistoryBuilder, _ change: WhatIfChange, without lost: Set<String> = []
   ) throws -> Bool {
-    try WhatIf(change, on: story.cluster, unreachable: lost, basis: "").costsAvailability
+    try WhatIf(change, on: story.cluster, unreachable: lost).costsAvailability
   }
 
   @Test(

@@ -122,7 +122,7 @@ struct RoleHistoryTests {
   func notPromoted() throws {
     let story = try withMicroK8s()
     func suppose(_ change: WhatIfChange, unreachable: Set<String> = []) throws -> WhatIf {
-      try WhatIf(change, on: story.cluster, unreachable: unreachable, basis: "")
+      try WhatIf(change, on: story.cluster, unreachable: unreachable)
     }
     let foreign = try suppose(.promote("n6"))
     #expect(foreign.exitCode == .refused && foreign.steps.isEmpty)

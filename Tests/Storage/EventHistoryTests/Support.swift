@@ -70,7 +70,7 @@ struct HistoryBuilder {
 
   var observation: Observation {
     let up = self.reachable ?? Set(cluster.controlPlane.map(\.id))
-    return Observation(reachable: up, caughtUp: up, alive: up)
+    return Observation(fit: up)
   }
 
   mutating func append(_ envelope: Envelope, term: UInt64? = nil) {
@@ -258,4 +258,25 @@ enum GoldenFile {
 /// Runs `body` with a temporary directory.
 func withTemporaryDirectory<R>(_ body: (URL) throws -> R) throws -> R {
   try withExtendedLifetime(try ScratchDirectory()) { try body(URL(filePath: $0.path)) }
+}
+
+extension WhatIf {
+  /// Simulates a change while some nodes are not as the log has them. All are given by name.
+  /// - Parameter alive: Unreachable nodes that were in contact within the last half minute.
+  init(
+    _ change: WhatIfChange, on cluster: Cluster, unreachable: Set<String>,
+    fitness: [String: Fitness] = [:], alive: Set<String> = []
+  ) throws {
+    var observation = Observation(recorded: cluster)
+    for member in cluster.nodes {
+      if let fitness = fitness[member.name] { observation[member.id] = fitness }
+      if unreachable.contains(member.name) { observation[member.id] = .silent }
+      let isAlive =
+        member.isControlPlane
+        ? observation[member.id] != .silent : !unreachable.contains(member.name)
+      observation.alive.remove(member.id)
+      if isAlive || alive.contains(member.name) { observation.alive.insert(member.id) }
+    }
+    try self.init(change, on: cluster, observation: observation, basis: "")
+  }
 }

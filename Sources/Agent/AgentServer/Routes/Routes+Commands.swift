@@ -57,9 +57,13 @@ extension Routes {
           ? .enterMaintenance(
             .init(target: body.target, duration: body.seconds.map { .seconds($0) }))
           : .exitMaintenance(body.target)
+        let deadline = Deadline(after: call.query.timeout)
         var appended = try await CommandSubmitter(agent).append(
           command, id: id, actor: call.actor, reason: body.reason, timeout: call.query.timeout)
-        appended.notes = try await waitForHandover(after: appended.last, of: body.target)
+        let handover = try await waitForHandover(
+          after: appended.last, of: body.target, until: deadline)
+        appended.notes = handover.map { [$0.sentence] } ?? []
+        if handover?.outcome != .done { appended.exitCode = handover?.exitCode }
         return appended
       },
       serve(API.commands) { call in
@@ -146,20 +150,31 @@ extension Routes {
     return request
   }
 
-  /// Waits up to 5 s until leadership and vote have moved as maintenance requires. Returns their
-  /// state.
-  private func waitForHandover(after index: UInt64, of target: String) async throws -> [String] {
+  /// Waits until leadership and vote have moved as maintenance requires, or until the deadline.
+  /// While nothing moves, it gives the other nodes 5 s to become fit.
+  /// - Returns: How far it got; nil if the node is gone.
+  private func waitForHandover(after index: UInt64, of target: String, until deadline: Deadline)
+    async throws -> VoteHandover?
+  {
     let node = try agent.controlPlane("keep roles")
-    let deadline = Deadline(after: .seconds(5))
+    var gracePeriod = Deadline(after: .seconds(5))
     while true {
-      let (cluster, leader) = await node.driver.withReplica { ($0.cluster, $0.leader) }
-      guard let member = cluster.node(matching: target) else { return [] }
-      let handover = VoteHandover(member, cluster, leader: leader)
-      if cluster.lastIndex >= index, handover.isDone || deadline.hasPassed {
-        return [handover.sentence]
+      let (cluster, observation) = await node.driver.withReplica { ($0.cluster, $0.observation) }
+      guard let member = cluster.node(matching: target) else { return nil }
+      let handover = VoteHandover(member, cluster, observation)
+      if cluster.lastIndex < index {
+        guard !deadline.hasPassed else {
+          throw APIError.timedOut(
+            "the change is recorded, but has not reached this node. Repeat the command on another "
+              + "control-plane node")
+        }
+      } else if handover.outcome == .underWay, !deadline.hasPassed {
+        gracePeriod = Deadline(after: .seconds(5))
+      } else if !handover.mayImprove || gracePeriod.hasPassed || deadline.hasPassed {
+        return handover
       }
-      await node.appliedState.applied.wait(
-        above: cluster.lastIndex, timeout: min(deadline.remaining, .milliseconds(200)))
+      await node.appliedState.applied.wait(above: cluster.lastIndex, timeout: .milliseconds(100))
+      try Task.checkCancellation()
     }
   }
 }

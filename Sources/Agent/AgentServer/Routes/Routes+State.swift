@@ -87,6 +87,10 @@ extension Routes {
         try call.check()
         return response
       },
+      answer(API.observation) { _ in
+        ObservationAnswer(
+          try await CommandPreviewer(agent).basis().observation, by: agent.settings.name)
+      },
       serve(API.whatIf) { call in
         let query = call.query
         let preview = try await CommandPreviewer(agent).preview(

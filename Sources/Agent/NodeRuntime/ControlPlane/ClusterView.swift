@@ -39,8 +39,8 @@ package struct ClusterView: Sendable {
   /// only a moment later.
   package mutating func discountFaults(of datastore: DatastoreCondition) {
     let faulty = datastore.failures.compactMap(\.node).compactMap { state.node(named: $0)?.id }
-    for id in faulty where observedHealth.healthyVoters.remove(id) != nil {
-      observedHealth.unhealthyReasons[id] = .datastore
+    for id in faulty where observedHealth.observation[id] == .fit {
+      observedHealth.observation[id] = .noDatastore
     }
   }
 

@@ -87,7 +87,7 @@ extension ReplicaDriver {
       do throws(Refusal) {
         _ = try replica.cluster.decide(
           request, fingerprint: request.command.fingerprint, at: replica.time,
-          observation: replica.estimatedObservation)
+          observation: replica.observation)
       } catch {
         if case .versionTooOld = error { return error }
       }

@@ -107,6 +107,22 @@ package final class ControlPlane: Sendable {
     return node
   }
 
+  /// Gives the only vote to a fit standby, if this node has that vote and there is such a standby.
+  /// The cluster then goes on while this node is away.
+  /// - Returns: False if the change has begun, but did not end in time.
+  package func giveUpOnlyVote() async -> Bool {
+    driver.post(.prepareToStop)
+    let deadline = Deadline(after: .seconds(20))
+    while await driver.withReplica({ $0.isNeededToMoveOnlyVote }) {
+      // The standby may have been shut down at the same moment.
+      if deadline.hasPassed || appliedState.links.peers(respondingOnly: false).isEmpty {
+        return false
+      }
+      await appliedState.applied.wait(above: appliedState.appliedIndex, timeout: .milliseconds(100))
+    }
+    return true
+  }
+
   /// Hands leadership over if this node leads and another node can take it, and waits until it has.
   package func handOver() async {
     datastore.handOver()

@@ -11,13 +11,8 @@ import Schema
 struct DatastoreFitness: Sendable {
   typealias Condition = DatastoreProgress.Condition
 
-  /// How long a node is slow before it hands over. If all disks are slow, the others have reported
-  /// that by then, and the leader stays.
-  private static let slowGracePeriod: Duration = .seconds(10)
-
   private var report: DatastoreProgress?
   private var reportTime: Instant = .zero
-  private var slowSince: Instant = .zero
   /// What the peers have reported to this leader.
   var peers: [NodeID: Condition] = [:]
 
@@ -25,7 +20,6 @@ struct DatastoreFitness: Sendable {
   /// - Returns: Whether it is news.
   mutating func take(_ progress: DatastoreProgress, at now: Instant) -> Bool {
     let before = own(at: now)
-    if before?.condition != .slow { slowSince = now }
     report = progress
     reportTime = now
     return progress != before
@@ -37,14 +31,6 @@ struct DatastoreFitness: Sendable {
     report?.isRepeated == true && now >= reportTime + AppendWatch.limit ? .ended : report
   }
 
-  /// Returns whether this node should give its leadership to a fit one.
-  func shouldHandOver(at now: Instant) -> Bool {
-    switch own(at: now)?.condition {
-    case .broken: true
-    case .slow: now >= slowSince + Self.slowGracePeriod
-    case .fit, .unfit, nil: false
-    }
-  }
 }
 
 extension DatastoreProgress.Condition {
@@ -64,42 +50,21 @@ extension DatastoreProgress.Condition {
 
 extension Replica {
   /// Returns the condition of this node's datastore, or that of a peer of this leader. Without a
-  /// datastore, all are fit.
+  /// datastore, only a slow disk is a problem.
   func datastoreCondition(of node: NodeID) -> DatastoreProgress.Condition {
-    guard cluster.datastore != nil else { return .fit }
+    guard cluster.datastore != nil else { return datastores.peers[node] == .slow ? .slow : .fit }
     guard node == options.node else { return datastores.peers[node] ?? .unfit }
     return datastores.own(at: now.monotonic)?.condition ?? .unfit
   }
-
-  func countsInDatastore(_ node: NodeID) -> Bool { datastoreCondition(of: node) == .fit }
 
   /// Whether the datastore has the voters of the newest assignment, so that the old ones may go.
   var datastoreHasNewVoters: Bool {
     cluster.datastore == nil || (datastores.own(at: now.monotonic)?.rolesIndex ?? 0) >= rolesIndex
   }
 
-  /// Returns the observation for the choice of new voters, who must be caught up in both groups.
-  func includingDatastore(_ observation: Observation) -> Observation {
-    guard cluster.datastore != nil else { return observation }
-    var both = observation
-    let caughtUp = datastores.own(at: now.monotonic)?.caughtUp ?? []
-    both.caughtUp.formIntersection(caughtUp.map { NodeID($0) })
-    both.caughtUp.insert(options.node)
-    return both
-  }
-
-  /// Returns the observation for a departure, whose vote goes to a fit node if there is one.
-  func preferringFitSuccessors(_ observation: Observation) -> Observation {
-    let candidates = observation.caughtUp.filter { cluster.node($0)?.datastoreRole != .voter }
-    guard candidates.contains(where: countsInDatastore) else { return observation }
-    var preferring = observation
-    preferring.caughtUp.subtract(candidates.filter { !countsInDatastore($0) })
-    return preferring
-  }
-
   /// Whether a write of an event has not returned for a long time.
   package var isDiskHanging: Bool {
-    !diskFull && pendingWriteTimes.first.map { now.monotonic >= $0 + AppendWatch.limit } == true
+    !diskFull && appendWatch.hangingTime(at: now.monotonic) != nil
   }
 
   /// Why this node should get no clients; nil if it may. A slow node that still leads has no better

@@ -386,6 +386,15 @@ nonisolated struct WireObserved: Sendable {
 
     var hindrance: WireObserved.Sighting.Hindrance = .unspecified
 
+    /// With HINDRANCE_DATASTORE: it acknowledges writes there, but its disk is far too slow.
+    var slow: Bool = false
+
+    /// Whether it has been unfit for a while, and has not been fit for a while since.
+    var troubled: Bool = false
+
+    /// Only in a leader's entry about itself: no event after this index changed the roles.
+    var rolesIndex: UInt64 = 0
+
     var unknownFields = SwiftProtobuf.UnknownStorage()
 
     /// Why it does not count despite recent contact; unspecified if unknown, or if the other fields
@@ -680,6 +689,9 @@ nonisolated struct WireRaftMessage: Sendable {
 
     var transfer: Bool = false
 
+    /// The round of a repeated request; 0 for the first request.
+    var round: UInt64 = 0
+
     var unknownFields = SwiftProtobuf.UnknownStorage()
 
     init() {}
@@ -698,6 +710,9 @@ nonisolated struct WireRaftMessage: Sendable {
     var commit: UInt64 = 0
 
     var commitTerm: UInt64 = 0
+
+    /// The request's round. Releases up to 0.6.0 leave it out.
+    var round: UInt64 = 0
 
     var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1566,7 +1581,7 @@ nonisolated extension WireObserved: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension WireObserved.Sighting: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = WireObserved.protoMessageName + ".Sighting"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}silence\0\u{1}lag\0\u{1}healthy\0\u{1}skew\0\u{1}hindrance\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}silence\0\u{1}lag\0\u{1}healthy\0\u{1}skew\0\u{1}hindrance\0\u{1}slow\0\u{1}troubled\0\u{3}roles_index\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1580,6 +1595,9 @@ nonisolated extension WireObserved.Sighting: SwiftProtobuf.Message, SwiftProtobu
       case 4: try { try decoder.decodeSingularBoolField(value: &self.healthy) }()
       case 5: try { try decoder.decodeSingularSInt64Field(value: &self._skew) }()
       case 6: try { try decoder.decodeSingularEnumField(value: &self.hindrance) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.slow) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.troubled) }()
+      case 9: try { try decoder.decodeSingularUInt64Field(value: &self.rolesIndex) }()
       default: break
       }
     }
@@ -1608,6 +1626,15 @@ nonisolated extension WireObserved.Sighting: SwiftProtobuf.Message, SwiftProtobu
     if self.hindrance != .unspecified {
       try visitor.visitSingularEnumField(value: self.hindrance, fieldNumber: 6)
     }
+    if self.slow != false {
+      try visitor.visitSingularBoolField(value: self.slow, fieldNumber: 7)
+    }
+    if self.troubled != false {
+      try visitor.visitSingularBoolField(value: self.troubled, fieldNumber: 8)
+    }
+    if self.rolesIndex != 0 {
+      try visitor.visitSingularUInt64Field(value: self.rolesIndex, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1618,6 +1645,9 @@ nonisolated extension WireObserved.Sighting: SwiftProtobuf.Message, SwiftProtobu
     if lhs.healthy != rhs.healthy {return false}
     if lhs._skew != rhs._skew {return false}
     if lhs.hindrance != rhs.hindrance {return false}
+    if lhs.slow != rhs.slow {return false}
+    if lhs.troubled != rhs.troubled {return false}
+    if lhs.rolesIndex != rhs.rolesIndex {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2071,7 +2101,7 @@ nonisolated extension WireRaftMessage.AppendResponse: SwiftProtobuf.Message, Swi
 
 nonisolated extension WireRaftMessage.Vote: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = WireRaftMessage.protoMessageName + ".Vote"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}pre_vote\0\u{3}last_index\0\u{3}last_term\0\u{1}transfer\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}pre_vote\0\u{3}last_index\0\u{3}last_term\0\u{1}transfer\0\u{1}round\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2083,6 +2113,7 @@ nonisolated extension WireRaftMessage.Vote: SwiftProtobuf.Message, SwiftProtobuf
       case 2: try { try decoder.decodeSingularUInt64Field(value: &self.lastIndex) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.lastTerm) }()
       case 4: try { try decoder.decodeSingularBoolField(value: &self.transfer) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.round) }()
       default: break
       }
     }
@@ -2101,6 +2132,9 @@ nonisolated extension WireRaftMessage.Vote: SwiftProtobuf.Message, SwiftProtobuf
     if self.transfer != false {
       try visitor.visitSingularBoolField(value: self.transfer, fieldNumber: 4)
     }
+    if self.round != 0 {
+      try visitor.visitSingularUInt64Field(value: self.round, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2109,6 +2143,7 @@ nonisolated extension WireRaftMessage.Vote: SwiftProtobuf.Message, SwiftProtobuf
     if lhs.lastIndex != rhs.lastIndex {return false}
     if lhs.lastTerm != rhs.lastTerm {return false}
     if lhs.transfer != rhs.transfer {return false}
+    if lhs.round != rhs.round {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2116,7 +2151,7 @@ nonisolated extension WireRaftMessage.Vote: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension WireRaftMessage.VoteResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = WireRaftMessage.protoMessageName + ".VoteResponse"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}pre_vote\0\u{1}rejected\0\u{1}commit\0\u{3}commit_term\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}pre_vote\0\u{1}rejected\0\u{1}commit\0\u{3}commit_term\0\u{1}round\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2128,6 +2163,7 @@ nonisolated extension WireRaftMessage.VoteResponse: SwiftProtobuf.Message, Swift
       case 2: try { try decoder.decodeSingularBoolField(value: &self.rejected) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.commit) }()
       case 4: try { try decoder.decodeSingularUInt64Field(value: &self.commitTerm) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.round) }()
       default: break
       }
     }
@@ -2146,6 +2182,9 @@ nonisolated extension WireRaftMessage.VoteResponse: SwiftProtobuf.Message, Swift
     if self.commitTerm != 0 {
       try visitor.visitSingularUInt64Field(value: self.commitTerm, fieldNumber: 4)
     }
+    if self.round != 0 {
+      try visitor.visitSingularUInt64Field(value: self.round, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2154,6 +2193,7 @@ nonisolated extension WireRaftMessage.VoteResponse: SwiftProtobuf.Message, Swift
     if lhs.rejected != rhs.rejected {return false}
     if lhs.commit != rhs.commit {return false}
     if lhs.commitTerm != rhs.commitTerm {return false}
+    if lhs.round != rhs.round {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

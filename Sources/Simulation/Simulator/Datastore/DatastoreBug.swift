@@ -1,8 +1,10 @@
 // Bugs that the simulated datastore must find.
 
 import Datastore
+import Membership
 import Raft
 import Replication
+import Schema
 
 /// A bug planted around the datastore's replicas, to test the simulator.
 package enum DatastoreBug: String, CaseIterable, Sendable {
@@ -37,6 +39,24 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case overlooksHangingSyncs
   /// `muster recover` does not ask the nodes about their datastores.
   case advisesWithoutDatastore
+  /// A candidate of the membership gives up after two timeouts, however slow the disks are.
+  case givesUpSlowElections
+  /// `maintenance enter` judges by the log alone whether a node may be switched off.
+  case switchesOffByLog
+  /// The leader takes every standby's datastore for fit.
+  case overlooksUnfitStandbys
+}
+
+extension World {
+  /// Returns what a planted bug leaves of an input of the membership.
+  func altered(_ input: ReplicaInput, at running: SimulatedNode.RunningAgent) -> ReplicaInput {
+    guard options.datastoreBug == .overlooksUnfitStandbys, running.replica.isLeader,
+      case .frame(let peer, .observed(var report, let clock)) = input,
+      !running.replica.cluster.voters.contains(peer)
+    else { return input }
+    for position in report.indices { report[position].unhealthyReason = nil }
+    return .frame(from: peer, .observed(report, clock: clock))
+  }
 }
 
 extension DatastoreWorld {

@@ -57,8 +57,8 @@ extension DatastoreWorld {
       if has(.failingSyncs, place) { end(place) } else { finish() }
     }
     let usual = dice.time(upTo: now < nodes[place].slowUntil ? 500 * millisecond : 3 * millisecond)
-    after(
-      has(.slowSyncs, place) ? dice.between(2 * second, 4 * second) : usual, on: place, complete)
+    let time = has(.slowSyncs, place) ? dice.between(2 * second, 4 * second) : usual
+    after(time + (world?.nodes[place].lastingSyncTime ?? 0), on: place, complete)
   }
 
   /// Ends a datastore. Its agent goes on, and keeps its links.

@@ -37,7 +37,7 @@ final class FakeLog: Sendable {
     let servers = present.intersection(cluster.controlPlane.map(\.id))
     let formats = cluster.controlPlane.map { ($0.id, UInt32(EventType.newestFormat)) }
     return Observation(
-      reachable: servers, caughtUp: servers, alive: present,
+      fitness: Observation(fit: servers).fitness, alive: present,
       formats: Dictionary(uniqueKeysWithValues: formats))
   }
 

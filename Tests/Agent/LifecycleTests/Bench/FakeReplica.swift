@@ -28,9 +28,10 @@ struct FakeReplica: ReplicaAccess {
     let observations = log.cluster.nodes.map {
       ($0.id, ObservedHealth.NodeObservation(ready: alive.contains($0.id)))
     }
+    var observation = log.observation
+    observation.hasLeader = log.hasQuorum
     let health = ObservedHealth(
-      observer: node.id, hasLeader: log.hasQuorum,
-      healthyVoters: alive.intersection(log.cluster.voters),
+      observer: node.id, observation: observation,
       observations: Dictionary(uniqueKeysWithValues: observations))
     return (log.cluster, health)
   }

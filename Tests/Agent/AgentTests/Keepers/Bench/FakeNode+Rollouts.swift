@@ -26,7 +26,7 @@ extension FakeNode {
     log.append(.setup(.settingsRecorded(Setting.list(settings))))
     log.append(.setup(.rolloutBegun(plan)))
     let health = ObservedHealth(
-      observer: NodeID(1), hasLeader: true, healthyVoters: [NodeID(1)], observations: [:])
+      observer: NodeID(1), observation: Observation(fit: [NodeID(1)]), observations: [:])
     return RolloutDriver(
       log: log, leading: { [log] in (await log.cluster(), health) },
       ask: { [machine] _, request in

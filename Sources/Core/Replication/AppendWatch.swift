@@ -3,7 +3,7 @@ import DequeModule
 import Raft
 
 /// Notices a disk whose writes are far too slow or do not return, as on a dying SD card. It times
-/// only the writes that the datastore makes anyway, so an idle cluster writes nothing for it.
+/// only the writes that a Raft group makes anyway, so an idle cluster writes nothing for it.
 struct AppendWatch: Sendable {
   /// A disk hangs once it has finished none of its jobs for so long.
   static let limit: Duration = .seconds(10)
@@ -26,6 +26,8 @@ struct AppendWatch: Sendable {
   private var start: Instant = .zero
   /// How long the last write took; nil once it is counted. The jobs of one write finish together.
   private var lastWrite: Duration?
+  /// How long the last sync took.
+  private(set) var lastSync: Duration = .zero
   private var slowCount = 0
   private var lastSlowWrite: Instant = .zero
 
@@ -44,14 +46,20 @@ struct AppendWatch: Sendable {
     }
     guard let job = unfinished.popFirst(), job != .other, let time = lastWrite.take(), job == .sync
     else { return }
+    lastSync = time
     guard time >= Self.slowWrite else { return slowCount = 0 }
     slowCount = now < lastSlowWrite + Self.memory ? slowCount + 1 : 1
     lastSlowWrite = now
   }
 
+  /// Returns for how long the current write has not returned; zero if there is none.
+  func waitingTime(at now: Instant) -> Duration {
+    unfinished.isEmpty || isInstalling ? .zero : now.elapsed(since: start)
+  }
+
   /// Returns for how long the disk has hung; nil if it does not hang.
   func hangingTime(at now: Instant) -> Duration? {
-    !unfinished.isEmpty && !isInstalling && now >= start + Self.limit ? now - start : nil
+    waitingTime(at: now) >= Self.limit ? waitingTime(at: now) : nil
   }
 
   func isTooSlow(at now: Instant) -> Bool {

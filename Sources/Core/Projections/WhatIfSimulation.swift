@@ -1,80 +1,72 @@
-// Simulates a change on a copy of the cluster's state.
+// Carries out a change on a copy of the cluster's state, with the functions that the leader uses:
+// `Cluster.decide` accepts or refuses, `RolePolicy` moves roles and leadership, and `Verdict` says
+// what holds. So a preview is the act's own plan.
 
 import Basics
-import Membership
+package import Membership
 import PlainText
-import Projections
 
-/// A simulated state, the nodes that are reachable in it, and the steps so far.
-struct WhatIfSimulation {
-  private(set) var cluster: Cluster
-  private var reachable: Set<NodeID>
-  /// Nodes that are briefly out of contact or behind, but not suspected.
-  private var unhealthy: Set<NodeID>
-  /// Nodes that were in contact so recently that they count as alive, even if unreachable.
-  private let alive: Set<NodeID>
-  private(set) var steps: [String] = []
-  private(set) var refusals: [Refusal] = []
-  private(set) var leaderMoves: String?
+/// A simulated state, what the leader observes in it, and the steps so far.
+package struct WhatIfSimulation {
+  /// Something that happens on the way.
+  package enum Step {
+    case note(String)
+    case event(RecordedEvent, before: Cluster, after: Cluster)
+  }
+
+  package private(set) var cluster: Cluster
+  package private(set) var observation: Observation
+  /// The observation before the change. A node that comes back has the disk that it had then.
+  private let initial: Observation
+  package private(set) var steps: [Step] = []
+  package private(set) var refusals: [Refusal] = []
+  package private(set) var leaderMoves: String?
   private var requestCount: UInt64 = 1
 
-  init(
-    _ cluster: Cluster, unreachable: Set<String>, unhealthy: Set<String>, alive: Set<String>,
-    inContact: Set<String>
-  ) {
+  /// - Parameter observed: What the leader observes; nil to go by the log alone.
+  package init(_ cluster: Cluster, _ observed: Observation?) {
     self.cluster = cluster
-    self.alive = Set(cluster.nodes.filter { alive.contains($0.name) }.map(\.id))
-    self.unhealthy = Set(
-      cluster.nodes.filter { node in
-        let isJudged = node.datastoreRole == .voter && inContact.contains(node.name)
-        return unhealthy.contains(node.name) || !node.isHealthy && !isJudged
-      }.map(\.id))
-    reachable = Set(
-      cluster.nodes.filter {
-        $0.isActive && !$0.record.isKeyless && !unreachable.contains($0.name)
-          && (!$0.isSuspected || inContact.contains($0.name))
-      }.map(\.id))
-    if let leader = cluster.leader, !reachable.contains(leader) { elect() }
-  }
-
-  /// The current situation. A voter is healthy if it is reachable, not suspected and up to date.
-  var summary: WhatIf.ClusterSummary {
-    let health = ObservedHealth(
-      observer: cluster.leader ?? NodeID(1), hasLeader: true, healthyVoters: healthy)
-    let available = HighAvailability(cluster, observedHealth: health)
-    return WhatIf.ClusterSummary(
-      isHighlyAvailable: available.isHighlyAvailable, canLose: available.canLose,
-      quorumHeld: available.quorumHeld, sentence: available.sentence,
-      voters: cluster.nodes(.voter).map(\.name), standbys: cluster.nodes(.standby).map(\.name),
-      endpoints: EndpointList(cluster).apiservers.map(\.description))
-  }
-
-  var holdsQuorum: Bool {
-    FaultTolerance(
-      voters: cluster.voters, outgoing: cluster.outgoingVoters, healthy: healthy
-    ).hasQuorum
-  }
-
-  private var healthy: Set<NodeID> { reachable.subtracting(unhealthy) }
-
-  private var observation: Observation {
+    var observation = observed ?? Observation(recorded: cluster)
+    if observed == nil {
+      let workers = cluster.nodes.filter {
+        $0.isActive && !$0.isControlPlane && !$0.record.isKeyless
+      }
+      observation.alive.formUnion(workers.map(\.id))
+    }
     // A history does not say which event schemas the nodes read today.
-    let formats = cluster.controlPlane.map { ($0.id, UInt32(EventType.newestFormat)) }
-    return Observation(
-      reachable: reachable, caughtUp: healthy, alive: reachable.union(alive),
-      formats: Dictionary(uniqueKeysWithValues: formats))
+    for member in cluster.controlPlane where observation.formats[member.id] == nil {
+      observation.formats[member.id] = UInt32(EventType.newestFormat)
+    }
+    // If enough voters are there, one of them is elected.
+    observation.hasLeader = true
+    observation.clock = nil
+    self.observation = observation
+    initial = observation
+    electIfLeaderIsGone()
   }
+
+  /// What holds now.
+  package var verdict: Verdict { Verdict(cluster, observation) }
+
+  private var holdsQuorum: Bool { verdict.quorumHeld }
+
+  private func isReachable(_ id: NodeID) -> Bool {
+    guard let member = cluster.node(id), !member.record.isKeyless else { return false }
+    return member.isControlPlane ? observation[id].isReachable : observation.alive.contains(id)
+  }
+
+  private mutating func note(_ text: String) { steps.append(.note(text)) }
 
   // MARK: Changes (nothing is decided without a quorum)
 
   /// Removes a node as an operator would: without force or, if it is alive, by `leave` on it.
-  mutating func remove(_ member: Member) {
+  package mutating func remove(_ member: Member) {
     guard holdsQuorum else { return }
     let plain = Command.removeNode(.init(target: member.id.description, force: false))
     switch decide(plain) {
     case nil: return
     case .nodeAlive(let name)?:
-      steps.append(
+      note(
         "muster remove-node \(name) would be refused, because \(name) is alive: muster leave there "
           + "does the same")
       depart(member.id)
@@ -83,7 +75,7 @@ struct WhatIfSimulation {
   }
 
   /// Removes a node exactly as the command was typed.
-  mutating func remove(_ member: Member, forced: Bool, by origin: NodeID?) {
+  package mutating func remove(_ member: Member, forced: Bool, by origin: NodeID?) {
     guard holdsQuorum else { return }
     let command = Command.removeNode(.init(target: member.id.description, force: forced))
     if forced { noteLeaderChange(without: member.id) }
@@ -93,13 +85,15 @@ struct WhatIfSimulation {
     }
   }
 
-  mutating func depart(_ id: NodeID) {
+  /// Makes a node leave.
+  package mutating func depart(_ id: NodeID) {
     guard holdsQuorum else { return }
     noteLeaderChange(without: id)
     if let refusal = decide(.leave(id)) { refusals.append(refusal) }
   }
 
-  mutating func demote(_ member: Member) {
+  /// Makes a control-plane node a worker.
+  package mutating func demote(_ member: Member) {
     guard holdsQuorum, !alreadyHas(member, .worker) else { return }
     if member.isControlPlane { noteLeaderChange(without: member.id) }
     let command = Command.changeRole(.init(target: member.id.description, role: .worker))
@@ -107,10 +101,10 @@ struct WhatIfSimulation {
   }
 
   /// Promotes a worker, at its own address and on the default ports.
-  mutating func promote(_ member: Member) {
+  package mutating func promote(_ member: Member) {
     guard holdsQuorum, !alreadyHas(member, .controlPlane) else { return }
     // The node takes part in its promotion, so it must be reachable.
-    if member.isActive, !member.record.isKeyless, !reachable.contains(member.id) {
+    if member.isActive, !member.record.isKeyless, !isReachable(member.id) {
       return refusals.append(.nodeUnreachable(member.name))
     }
     let host = member.record.endpoints.cluster.host
@@ -125,6 +119,8 @@ struct WhatIfSimulation {
 
   /// Lets the roles settle, and then reports a node's API server as ready.
   private mutating func startAPIServer(of id: NodeID, at endpoints: Endpoints, version: String) {
+    observation[id] = .fit
+    observation.formats[id] = UInt32(EventType.newestFormat)
     settle()
     let report = EndpointRefreshed(
       node: id, endpoints: endpoints, apiserverReady: true, version: version)
@@ -136,7 +132,7 @@ struct WhatIfSimulation {
     guard member.isActive, member.record.role == role, cluster.departure?.node != member.id else {
       return false
     }
-    steps.append(
+    note(
       "nothing: \(member.name) is a \(role.name) node already, since index \(member.roleIndex)")
     return true
   }
@@ -151,19 +147,41 @@ struct WhatIfSimulation {
 
   private mutating func noteLeaderChange(without id: NodeID) {
     if cluster.leader == id {
-      let next = cluster.nodes(.voter).first { $0.id != id && reachable.contains($0.id) }
+      let next = cluster.nodes(.voter).first { $0.id != id && isReachable($0.id) }
       leaderMoves =
         "\(cluster.name(of: id)) leads: leadership moves"
         + (next == nil ? " to whoever votes then" : " first, as soon as its successor is ready")
     }
   }
 
-  mutating func lose(_ members: [Member]) {
+  /// Begins or ends the maintenance of a node, and lets vote and leadership move.
+  package mutating func setMaintenance(of member: Member, on isOn: Bool) {
+    guard holdsQuorum else { return }
+    let target = member.id.description
+    let command: Command =
+      isOn ? .enterMaintenance(.init(target: target, duration: nil)) : .exitMaintenance(target)
+    if let refusal = decide(command) { refusals.append(refusal) }
+    settle()
+  }
+
+  /// Stops nodes in an orderly way, so that the only voter first gives its vote away.
+  package mutating func stop(_ members: [Member]) {
+    if members.count == 1, cluster.voters == members.map(\.id) {
+      observation.isLeaderStopping = true
+      settle()
+      observation.isLeaderStopping = false
+    }
+    lose(members)
+  }
+
+  /// Makes nodes fail.
+  package mutating func lose(_ members: [Member]) {
     let hadQuorum = holdsQuorum
-    for member in members { reachable.remove(member.id) }
+    observation = observation.without(members.map(\.id))
+    observation.alive.subtract(members.map(\.id))
     let names = joinedList(members.map(\.name), "and")
     guard holdsQuorum else {
-      steps.append(
+      note(
         "\(names) lost: "
           + (hadQuorum
             ? "no quorum is left, nothing can be decided any more"
@@ -172,33 +190,35 @@ struct WhatIfSimulation {
     }
     if let leader = cluster.leader, members.contains(where: { $0.id == leader }) {
       leaderMoves = "\(cluster.name(of: leader)) leads: another voter is elected"
-      elect()
+      electIfLeaderIsGone()
     }
     for member in members where member.isActive && member.isControlPlane && !member.isSuspected {
       if let refusal = decide(.suspect(member.id)) {
-        steps.append("\(member.name) is not suspected: \(refusal.message)")
+        note("\(member.name) is not suspected: \(refusal.message)")
       }
     }
     for member in members where !member.isControlPlane {
-      steps.append("\(member.name) is a worker: the control plane does not depend on it")
+      note("\(member.name) is a worker: the control plane does not depend on it")
     }
   }
 
   /// Makes lost nodes reachable again.
-  mutating func restore(_ members: [Member]) {
-    let back = members.filter { $0.isActive && !$0.record.isKeyless }.map(\.id)
-    reachable.formUnion(back)
-    unhealthy.subtract(back)
+  package mutating func restore(_ members: [Member]) {
+    for member in members where member.isActive && !member.record.isKeyless {
+      observation[member.id] = initial[member.id] < .silent ? initial[member.id] : .fit
+      observation.alive.insert(member.id)
+    }
     guard holdsQuorum else { return }
-    if let leader = cluster.leader, !reachable.contains(leader) { elect() }
+    electIfLeaderIsGone()
     for member in members where cluster.node(member.id)?.isSuspected == true {
       if let refusal = decide(.recover(member.id)) {
-        steps.append("\(member.name) stays suspected: \(refusal.message)")
+        note("\(member.name) stays suspected: \(refusal.message)")
       }
     }
   }
 
-  mutating func join(_ count: Int, _ role: NodeRole) {
+  /// Adds new nodes.
+  package mutating func join(_ count: Int, _ role: NodeRole) {
     guard cluster.isFormed, holdsQuorum else { return }
     guard let secret = Digest(bytes: Array(repeating: 0xab, count: 32)) else { return }
     let issued = TokenIssued(
@@ -222,7 +242,8 @@ struct WhatIfSimulation {
           cluster: cluster, datastore: isControlPlane ? exampleAddress(number, 19001) : nil,
           apiserver: isControlPlane ? exampleAddress(number, 16443) : nil),
         key: digest, failureDomain: "1", version: "0")
-      reachable.insert(id)
+      observation.alive.insert(id)
+      if isControlPlane { observation[id] = .fit }
       if let refusal = decide(.join(.init(node: record, secret: secret))) {
         return refusals.append(refusal)
       }
@@ -230,48 +251,64 @@ struct WhatIfSimulation {
     }
   }
 
-  mutating func change(_ policy: PolicyChanged) {
+  /// Changes the cluster's policy.
+  package mutating func change(_ policy: PolicyChanged) {
     guard holdsQuorum else { return }
     if let refusal = decide(.changePolicy(policy)) { refusals.append(refusal) }
   }
 
-  mutating func rollOut(_ plan: RolloutPlan) {
+  /// Begins a rollout, and lists its steps.
+  package mutating func rollOut(_ plan: RolloutPlan) {
     guard holdsQuorum else { return }
     if let refusal = decide(.setUp(.rolloutBegun(plan))) { return refusals.append(refusal) }
     for step in cluster.setup.rollout?.steps(in: cluster) ?? [] {
-      guard reachable.contains(step.node) else {
+      guard isReachable(step.node) else {
         return refusals.append(.nodeUnreachable(cluster.name(of: step.node)))
       }
-      steps.append("\(step.title(in: cluster)) restarts")
+      note("\(step.title(in: cluster)) restarts")
     }
   }
 
   // MARK: What a leader does by itself
 
-  /// Applies role changes until none is left to do.
-  mutating func settle() {
+  /// Changes roles and leadership until nothing is left to do.
+  package mutating func settle() {
     guard holdsQuorum else { return }
     for _ in 0..<50 {
       if cluster.joint != nil || cluster.departure != nil {
         guard decide(.settle, waits: false) == nil else { return }
         continue
       }
-      guard let leader = cluster.leader,
-        let next = RolePolicy.next(cluster, leader: leader, observation: observation)
-      else { return }
-      guard decide(.assignRoles(next), waits: false) == nil else { return }
+      guard let leader = cluster.leader else { return }
+      if let next = RolePolicy.next(cluster, leader: leader, observation: observation) {
+        guard decide(.assignRoles(next), waits: false) == nil else { return }
+      } else if let successor = RolePolicy.successor(
+        cluster, leader: leader, observation: observation),
+        RolePolicy.shouldTransferLeadership(
+          cluster, leader: leader, to: successor, observation: observation)
+      {
+        elect(successor)
+      } else {
+        return
+      }
     }
   }
 
-  /// Elects the first healthy voter.
-  private mutating func elect() {
-    guard let next = cluster.nodes(.voter).first(where: { healthy.contains($0.id) }) else {
-      return
-    }
+  /// Elects the best voter if the leader is unreachable, or has lost its vote. In that case it
+  /// leads until the joint configuration ends.
+  private mutating func electIfLeaderIsGone() {
+    guard let leader = cluster.leader,
+      !isReachable(leader) || cluster.node(leader)?.datastoreRole != .voter && cluster.joint == nil,
+      let successor = RolePolicy.successor(cluster, leader: leader, observation: observation)
+    else { return }
+    elect(successor)
+  }
+
+  private mutating func elect(_ node: NodeID) {
     _ = apply(
       Envelope(
         time: cluster.lastTime, command: CommandID(high: 0, low: 0), fingerprint: 0, actor: "",
-        event: .leaderElected(LeaderElected(node: next.id))), addsStep: false)
+        event: .leaderElected(LeaderElected(node: node))), addsStep: false)
   }
 
   /// Decides a command and applies the event that follows.
@@ -293,12 +330,7 @@ struct WhatIfSimulation {
       if !apply(envelope, addsStep: addsStep) {
         return .requestInvalid("the event does not fit the state")
       }
-      // A leader that lost its vote leads until the joint configuration ends.
-      if let leader = cluster.leader, cluster.node(leader)?.datastoreRole != .voter,
-        cluster.joint == nil
-      {
-        elect()
-      }
+      electIfLeaderIsGone()
       return nil
     } catch {
       guard waits, error.isTransient else { return error }
@@ -312,10 +344,7 @@ struct WhatIfSimulation {
     let recorded = RecordedEvent(
       index: cluster.lastIndex + 1, term: cluster.term, envelope: envelope)
     guard cluster.evolve(recorded) == nil else { return false }
-    if addsStep {
-      steps.append(
-        "\(envelope.event.type.name): \(recorded.effect(from: before, to: cluster))")
-    }
+    if addsStep { steps.append(.event(recorded, before: before, after: cluster)) }
     return true
   }
 }

@@ -1,0 +1,61 @@
+/// What holds in a cluster, and what it may lose. The choice of voters, every report and every
+/// preview ask this one function, so they agree.
+///
+/// A voter *counts* if it is observed as fit, and the log has no doubt about it. Only such voters
+/// promise anything. A voter that does not count may still acknowledge, and so keep the cluster
+/// working.
+package struct Verdict: Hashable, Sendable {
+  /// The margin of the voters that count.
+  package let counted: FaultTolerance
+  /// The margin of the voters that acknowledge events, or are not observed yet.
+  private let acknowledging: FaultTolerance
+  /// Whether a majority acknowledges writes in both Raft groups, however slowly.
+  package let takesWrites: Bool
+  /// The voters that are not observed yet, and about which the log has no doubt; sorted.
+  package let unobserved: [NodeID]
+
+  /// Judges the cluster's voters.
+  package init(_ cluster: Cluster, _ observation: Observation) {
+    self.init(cluster, observation, voters: cluster.voters, outgoing: cluster.outgoingVoters)
+  }
+
+  /// Judges other voters than the cluster has. `outgoing` is the old half of a joint configuration.
+  package init(
+    _ cluster: Cluster, _ observation: Observation, voters: [NodeID], outgoing: [NodeID] = []
+  ) {
+    let all = Set(voters + outgoing)
+    func tolerance(_ counts: (NodeID) -> Bool) -> FaultTolerance {
+      FaultTolerance(voters: voters, outgoing: outgoing, healthy: all.filter(counts))
+    }
+    counted = tolerance { id in
+      guard observation[id] == .fit, let member = cluster.node(id) else { return false }
+      // The leader is alive, and so is an observer without a leader, even if the log suspects it.
+      let isAlive = !member.isSuspected || id == cluster.leader || !observation.hasLeader
+      return isAlive && member.replicaLostSince == nil
+    }
+    acknowledging = tolerance {
+      observation.hasLeader && (observation[$0].acknowledgesEvents || observation[$0] == .unknown)
+    }
+    takesWrites =
+      observation.hasLeader && tolerance { observation[$0].acknowledgesWrites }.hasQuorum
+    unobserved = all.filter { observation[$0] == .unknown && cluster.node($0)?.isHealthy == true }
+      .sorted()
+  }
+
+  /// How many more nodes, whichever they are, may fail without stopping either group.
+  package var canLose: Int { counted.canLose }
+
+  /// Whether there are at least three voters, and any one more may fail.
+  package var isHighlyAvailable: Bool { counted.halves[0].voters.count >= 3 && canLose >= 1 }
+
+  /// Whether the membership can commit events, as far as is known.
+  package var quorumHeld: Bool { acknowledging.hasQuorum }
+
+  /// The voters whose loss alone would stop the cluster, sorted.
+  package var critical: [NodeID] { (counted.hasQuorum ? counted : acknowledging).critical }
+
+  /// The voters that do not count, sorted.
+  package var uncounted: [NodeID] {
+    Set(counted.halves.flatMap(\.voters)).subtracting(counted.healthy).sorted()
+  }
+}
