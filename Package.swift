@@ -231,7 +231,7 @@ let layers: [Target] = [
     "Sources/Node/Reports",
     [
       "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "ObjectArchive",
-      "PlainText", "Platform", "Projections", "Schema",
+      "PlainText", "Platform", "Projections", "Schema", "YAML",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
   // `DatastoreHost`.
@@ -657,8 +657,8 @@ let laws: [Target] = [
     "Tests/Operations/DoctorTests",
     [
       "AgentAPI", "Basics", "Certificates", "Components", "Doctor", "Hooks", "Membership",
-      "NodeFiles", "NodeOptions", "Platform", "PodNetwork", "Projections", "Replication", "Reports",
-      "WorkerProxy",
+      "NodeFiles", "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections",
+      "Replication", "Reports", "WorkerProxy", "YAML",
     ]),
   tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Membership", "Simulator"]),
   tests("Tests/Programs/TidyTests"),

@@ -30,7 +30,8 @@ struct Routes: Sendable {
 
   var all: [ServedRoute] {
     let groups = [
-      health, state, history, page, clusterCommands, nodeCommands, backups, membership, recovery,
+      health, status, state, history, page, clusterCommands, nodeCommands, backups, membership,
+      recovery,
       kubernetes, componentCommands, setup, failover, microK8s,
       features.flatMap { $0.routes(on: FeatureServer(routes: self)) },
     ]

@@ -24,9 +24,9 @@ package struct Screen: Hashable, Sendable {
   package var isTerminal: Bool { width != nil }
 
   /// Returns the text in a colour, if the screen has colours.
-  package func painted(_ text: String, _ colour: Colour?) -> String {
+  package func painted(_ text: String, _ colour: Colour?, isBold: Bool = false) -> String {
     guard isColoured, let colour else { return text }
-    return "\u{1B}[\(colour.rawValue)m\(text)\u{1B}[0m"
+    return "\u{1B}[\(isBold ? "1;" : "")\(colour.rawValue)m\(text)\u{1B}[0m"
   }
 
   /// Returns the text after a mark, both in the mark's colour. A pipe gets only the text.

@@ -22,128 +22,162 @@ package struct StatusReport: Hashable, Sendable {
     case replayed
   }
 
-  package var highAvailability: HighAvailability
-  package var datastore: DatastoreNodes
-  package var kubernetes: Kubernetes
-  package var cluster: ClusterID
-  package var incarnation: UInt64
+  package let highAvailability: HighAvailability
+  package let datastore: DatastoreNodes
+  package let kubernetes: Kubernetes
+  package let cluster: ClusterID
+  package let incarnation: UInt64
   /// The leader's name; nil if there is none or it is out of contact.
-  package var leader: String?
-  package var term: UInt64
+  package let leader: String?
+  package let term: UInt64
   /// The last event that the report includes, and its time.
-  package var index: UInt64
-  package var time: Timestamp
+  package let index: UInt64
+  package let time: Timestamp
   package var nodes: NodeTable
   /// The answering node's name; nil for a replayed state.
-  package var answeredBy: String?
+  package let answeredBy: String?
   package var basis: Basis
+  /// A line like `QUORUM LOST: 1 of 3 voters in contact, since 03:12Z (5m)`; nil if the cluster and
+  /// its datastore can commit, or if that is unknown.
+  package let outage: String?
   /// The change in progress, in words; nil if there is none.
-  package var pending: String?
+  package let pending: String?
   /// What is wrong with control-plane nodes, as recorded and as observed.
-  package var problems: [NodeProblem]
+  package let problems: [NodeProblem]
   /// Why no leader is elected, in words; nil if there is a leader, or if simply too few nodes are
   /// in contact.
-  package var stalledElection: String?
+  package let stalledElection: String?
   /// Problems that running nodes detected and the log does not record.
-  package private(set) var alerts: [Alert] = []
+  package let alerts: [Alert]
   /// The condition of the Kubernetes datastore; nil for a replayed state.
-  package private(set) var datastoreCondition: DatastoreCondition?
+  package let datastoreCondition: DatastoreCondition?
   /// What the operator most likely needs to do; nil if nothing, or for a replayed state.
   package var next: String?
   /// How far recorded time is ahead of this clock; nil within usual differences.
-  package var timeAhead: Duration?
+  package let timeAhead: Duration?
   /// The enabled add-ons; nil if the cluster has no settings.
-  package private(set) var addOns: [AddOn]?
+  package let addOns: [AddOn]?
   /// The rollout that has not ended, or that has left work to do, in a sentence.
-  package private(set) var rollout: String?
+  package let rollout: String?
   /// The flags in `args/` by which nodes differ.
-  package private(set) var differences: [String] = []
+  package let differences: [String]
   /// Who holds the address of the API, and which machines are down, each in a sentence.
-  private(set) var failover: [String] = []
+  let failover: [String]
   /// Nil for a replayed state.
-  package var backup: BackupReport?
+  package let backup: BackupReport?
   /// What the loss of a node would cost of its volumes, in a sentence for each.
-  package var stakes: [String] = []
+  package let stakes: [String]
 
   /// From this difference on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Duration = .seconds(10)
 
-  /// Adds what running nodes detected. The next step becomes the fix for a failure of the
-  /// datastore, or else for the first alert. A missing voter is more urgent than a warning or a
-  /// component, whose alert may even outlive its node.
-  package mutating func add(_ alerts: [Alert], datastore: DatastoreCondition? = nil) {
-    self.alerts += alerts
-    datastoreCondition = datastore
-    let areVotersWell = highAvailability.uncounted.isEmpty
-    var fixes = datastore?.failures.compactMap(\.fix) ?? []
-    fixes += alerts.filter { areVotersWell || !$0.isAboutKubernetes }.map(\.fix)
-    if areVotersWell { fixes += datastore?.remarks.compactMap(\.fix) ?? [] }
-    next = fixes.first ?? next
-  }
-
-  /// Marks the worker that asked. It refuses commands that change the cluster, so the next step
-  /// names the node that answers. `muster doctor` runs anywhere, and its advice names a node.
-  package mutating func address(toWorker worker: NodeID) {
-    nodes.markCaller(worker)
-    guard let advice = next, let answeredBy, !advice.hasPrefix("on "), !advice.contains(": on "),
-      advice.replacing("muster doctor", with: "").contains("muster ")
-    else { return }
-    next = "on \(answeredBy): \(advice)"
-  }
-
-  /// - Parameters:
-  ///   - now: the reference time for ages.
-  ///   - health: nil for a replayed state.
-  ///   - suspicions: how nodes came under suspicion, as far as known.
-  ///   - roleChanges: when nodes were last promoted or demoted, as far as known.
-  ///   - realAPIServers: whether the nodes run Kubernetes' own API servers, even if the log does
-  ///     not say so.
-  package init(
-    _ state: Cluster, now: Timestamp, observedHealth health: ObservedHealth?, basis: Basis,
-    suspicions: [NodeID: Suspicion] = [:], roleChanges: [NodeID: Timestamp] = [:],
-    realAPIServers: Bool = false
-  ) {
-    highAvailability = HighAvailability(state, observedHealth: health)
+  /// Builds the whole report.
+  package init(_ facts: StatusFacts) {
+    let state = facts.cluster
+    let health = facts.observedHealth?.including(facts.datastore, in: state)
+    highAvailability = Self.availability(facts, health)
     datastore = DatastoreNodes(state)
-    let servers = state.apiServers
-    kubernetes =
-      realAPIServers || servers.contains(where: \.record.hasKubernetes)
-      ? .servers(
-        ready: servers.count { $0.servesKubernetes(health) }, total: servers.count)
-      : .membershipOnly
+    kubernetes = Self.kubernetes(facts, health)
     cluster = state.id
     incarnation = state.incarnation
     leader = health?.hasLeader == false ? nil : state.leader.map { state.name(of: $0) }
     term = state.term
     index = state.lastIndex
     time = state.lastTime
-    nodes = NodeTable(state, now: now, observedHealth: health)
     answeredBy = health.map { state.name(of: $0.observer) }
-    self.basis = basis
-    problems = NodeProblem.all(state, now: now, observedHealth: health, suspicions: suspicions)
+    basis = facts.basis
+    pending = Self.pendingChange(in: state)
+    problems =
+      NodeProblem.all(state, now: facts.now, observedHealth: health, suspicions: facts.suspicions)
+      + facts.reportedProblems + (facts.laterFindings?.problems ?? [])
     stalledElection = health?.stalledElection?.sentence(in: state)
-    if let health {
-      nodes.markStarting(in: state, now: now, roleChanges: roleChanges)
-      next =
-        health.stalledElection?.remedy(in: state)
-        ?? NextStep(state, highAvailability, nodes, health, now: now).advice
-      let ahead = state.lastTime - now
-      timeAhead = ahead > StatusReport.timeAheadLimit ? ahead : nil
-    }
+    alerts = facts.alerts
+    datastoreCondition = facts.datastore
+    let ahead = state.lastTime - facts.now
+    timeAhead = health != nil && ahead > Self.timeAheadLimit ? ahead : nil
+    addOns = state.setup.since == nil ? nil : AddOn.allCases.filter(state.setup.has)
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
     rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
     differences = state.setup.differences(in: state)
     failover = Self.failover(in: state)
-    if state.setup.since != nil { addOns = AddOn.allCases.filter(state.setup.has) }
-    if state.setup.openRollout?.isMoving == false, health != nil {
-      next = next ?? "muster rollout resume, or muster rollout abort"
+    backup = facts.backup
+    stakes = facts.stakes
+
+    nodes = NodeTable(state, now: facts.now, observedHealth: health)
+    if health != nil { nodes.markStarting(in: state, now: facts.now, roleChanges: facts.roleChanges) }
+    outage = Self.outage(facts, highAvailability, nodes)
+    next = Self.nextStep(facts, health, highAvailability, nodes)
+    if let worker = facts.askingWorker { nodes.markCaller(worker) }
+  }
+
+  /// Builds the report of a state and an observation, without further facts.
+  package init(_ state: Cluster, now: Timestamp, observedHealth: ObservedHealth?, basis: Basis) {
+    self.init(StatusFacts(state, now: now, observedHealth: observedHealth, basis: basis))
+  }
+
+  private static func availability(_ facts: StatusFacts, _ health: ObservedHealth?)
+    -> HighAvailability
+  {
+    let state = facts.cluster
+    guard let findings = facts.laterFindings, let leader = state.leader else {
+      return HighAvailability(state, observedHealth: health)
     }
-    if let departure = state.departure {
-      pending =
-        "\(state.name(of: departure.node)) \(departure.kind.verb) (since index \(departure.index))"
-    } else if let joint = state.joint {
-      pending = "the voters are changing (since index \(joint.index))"
+    let unreachable = Set(findings.problems.map(\.name))
+    let silent = state.controlPlane.filter {
+      unreachable.contains($0.name) || !findings.hasLeader && $0.id != leader
     }
+    var observation = Observation(recorded: state).without(silent.map(\.id))
+    observation.hasLeader = findings.hasLeader
+    var availability = HighAvailability(
+      state, observedHealth: ObservedHealth(observer: leader, observation: observation))
+    availability.observed = nil
+    return availability
+  }
+
+  private static func kubernetes(_ facts: StatusFacts, _ health: ObservedHealth?) -> Kubernetes {
+    let servers = facts.cluster.apiServers
+    guard facts.hasRealAPIServers || servers.contains(where: \.record.hasKubernetes) else {
+      return .membershipOnly
+    }
+    return .servers(ready: servers.count { $0.servesKubernetes(health) }, total: servers.count)
+  }
+
+  private static func pendingChange(in state: Cluster) -> String? {
+    guard let departure = state.departure else {
+      return state.joint.map { "the voters are changing (since index \($0.index))" }
+    }
+    return
+      "\(state.name(of: departure.node)) \(departure.kind.verb) (since index \(departure.index))"
+  }
+
+  /// Returns the most urgent advice. A failure of the datastore comes first. A missing voter is
+  /// more urgent than a warning or a component, whose alert may even outlive its node.
+  private static func nextStep(
+    _ facts: StatusFacts, _ health: ObservedHealth?, _ availability: HighAvailability,
+    _ nodes: NodeTable
+  ) -> String? {
+    guard let health else { return nil }
+    let state = facts.cluster
+    let areVotersWell = availability.uncounted.isEmpty
+    var steps = facts.datastore?.failures.map(\.fix) ?? []
+    steps += facts.alerts.filter { areVotersWell || !$0.isAboutKubernetes }.map(\.fix)
+    if areVotersWell { steps += facts.datastore?.remarks.map(\.fix) ?? [] }
+    steps.append(health.stalledElection?.remedy(in: state))
+    steps.append(
+      NextStep(state, availability, nodes, health, now: facts.now).advice)
+    if state.setup.openRollout?.isMoving == false {
+      steps.append("muster rollout resume, or muster rollout abort")
+    }
+    guard let step = steps.compactMap(\.self).first else { return nil }
+    guard facts.askingWorker != nil, needsServer(step) else { return step }
+    return "on \(state.name(of: health.observer)): \(step)"
+  }
+
+  /// Returns whether the advice has a command that a worker refuses, and names no node for it.
+  /// `muster doctor` runs anywhere.
+  private static func needsServer(_ advice: String) -> Bool {
+    !advice.hasPrefix("on ") && !advice.contains(": on ")
+      && advice.replacing("muster doctor", with: "").contains("muster ")
   }
 
   private static func failover(in state: Cluster) -> [String] {

@@ -112,12 +112,7 @@ extension LocalClient {
   /// it.
   /// - Throws: the errors of `call`.
   package func stalledElection() async throws -> (reason: String, remedy: String)? {
-    struct Answer: Decodable {
-      var standstill: String?
-      var next: String?
-    }
-    let answer = try await call(
-      API.status.with(.format, "json"), as: Answer.self, timeout: .seconds(10))
+    let answer = try await status(timeout: .seconds(10))
     return answer.standstill.map { ($0, answer.next ?? "") }
   }
 
@@ -130,9 +125,6 @@ extension LocalClient {
 
   /// Returns whether the agent's status names a leader; nil if it gives no status.
   package func hasLeader() async -> Bool? {
-    struct Answer: Decodable { var leader: String? }
-    let status = try? await call(
-      API.status.with(.format, "json"), as: Answer.self, timeout: .seconds(10))
-    return status.map { $0.leader != nil }
+    (try? await status(timeout: .seconds(10))).map { $0.leader != nil }
   }
 }

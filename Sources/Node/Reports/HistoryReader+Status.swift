@@ -2,6 +2,7 @@
 // record nodes that were already out of contact, and a running agent knows of nodes that no event
 // records yet.
 
+import AgentAPI
 import Basics
 package import EventHistory
 package import Membership
@@ -17,10 +18,10 @@ extension HistoryReader {
   package func status(
     _ state: Cluster, at selector: Selector?, format: String, on screen: Screen = .pipe
   ) async throws -> String {
-    let moment = selector == .head(back: 0) ? now : selector?.moment(now: now)
-    var report = StatusReport(
-      state, now: state.lastTime, observedHealth: nil, basis: .replayed,
-      suspicions: log.map { Suspicion.all(state, in: $0) } ?? [:])
+    let isPresent = if case .head? = selector { state.lastIndex == history.head } else { false }
+    let moment = isPresent ? now : selector?.moment(now: now)
+    var facts = StatusFacts(state, now: state.lastTime, observedHealth: nil, basis: .replayed)
+    facts.suspicions = log.map { Suspicion.all(state, in: $0) } ?? [:]
     let instant = max(moment ?? state.lastTime, state.lastTime)
     let laterEvidence = try history.laterEvidence(of: state, at: instant)
     var problems = laterEvidence.unreachableVoters.map { node, event in
@@ -35,9 +36,9 @@ extension HistoryReader {
       problems += live.problems(at: instant, now: now, hasLeader: hasLeader)
     }
     if !problems.isEmpty {
-      report.addProblems(state, problems, hasLeader: hasLeader)
+      facts.laterFindings = StatusFacts.LaterFindings(problems: problems, hasLeader: hasLeader)
     }
-    let text = try AnswerRenderer.status(report, format: format, on: screen)
+    let text = try AnswerRenderer.status(StatusReport(facts), format: format, on: screen)
     guard format == "pretty" else { return text }
     // The header already names the moment.
     let headerStart = text.firstRange(of: "\nas of index ")
@@ -46,26 +47,9 @@ extension HistoryReader {
   }
 }
 
-extension StatusReport {
-  /// Adds problems that the log had not recorded yet.
-  fileprivate mutating func addProblems(
-    _ state: Cluster, _ newProblems: [NodeProblem], hasLeader: Bool
-  ) {
-    let unreachable = Set(newProblems.map(\.name))
-    guard let leader = state.leader else { return }
-    let silent = state.controlPlane.filter {
-      unreachable.contains($0.name) || !hasLeader && $0.id != leader
-    }
-    var observation = Observation(recorded: state).without(silent.map(\.id))
-    observation.hasLeader = hasLeader
-    highAvailability = HighAvailability(
-      state, observedHealth: ObservedHealth(observer: leader, observation: observation))
-    highAvailability.observed = nil
-    problems += newProblems
-  }
-}
+extension StatusAnswer {
+  var agentName: String { answeredBy ?? "the agent" }
 
-extension HistoryReader.AgentStatus {
   /// Returns whether the agent was in contact with a leader at that moment.
   fileprivate func hadLeader(at moment: Timestamp, now: Timestamp) -> Bool {
     leader != nil

@@ -192,33 +192,11 @@ package struct HistoryReader: Sendable {
 
   // MARK: Status of the agent
 
-  /// The part of a running agent's status that history commands use.
-  struct AgentStatus: Decodable {
-    struct NodeStatus: Decodable {
-      var name: String
-      var status: String
-      var reason: String?
-      var contactMilliseconds: Int64?
-    }
-    var nodes: [NodeStatus]
-    var leader: String?
-    /// Nil from agents of earlier releases.
-    var sinceLeaderMilliseconds: Int64?
-    var highAvailability: Bool
-    var quorumHeld: Bool
-    var summary: String
-    var uncounted: [String]
-    var answeredBy: String?
-
-    var agentName: String { answeredBy ?? "the agent" }
-  }
-
   /// Returns the agent's status; nil if no agent runs or if it has no log.
-  func status() async -> AgentStatus? {
+  func status() async -> StatusAnswer? {
     guard let directory, position != nil else { return nil }
     // An agent that fails or is late gives no status either.
-    return try? await LocalClient(directory).call(
-      API.status.with(.format, "json"), as: AgentStatus.self, timeout: .seconds(3))
+    return try? await LocalClient(directory).status(timeout: .seconds(3))
   }
 
   /// Returns what the running agent observes; nil if no agent with a log runs.

@@ -151,7 +151,7 @@ extension DoctorCheck {
 
 extension DoctorFacts {
   /// This node as `muster status` shows it; nil unless that knows of its Node.
-  fileprivate var ownNode: ReportedStatus.Node? {
+  fileprivate var ownNode: StatusAnswer.Node? {
     agentStatus?.nodes.first {
       $0.name == node.value?.name && ($0.status == "Ready" || $0.reason != nil)
     }

@@ -1,5 +1,6 @@
 // Checks of the log and its disk.
 
+import AgentAPI
 import Basics
 import Membership
 import NodeFiles

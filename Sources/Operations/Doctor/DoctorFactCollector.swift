@@ -200,13 +200,9 @@ struct DoctorFactCollector: Sendable {
 
   // MARK: The agent and other nodes
 
-  private func agentStatus() async -> (DoctorFacts.ReportedStatus?, Bool?) {
+  private func agentStatus() async -> (StatusAnswer?, Bool?) {
     do {
-      return (
-        try await LocalClient(directory).call(
-          API.status.with(.format, "json"), as: DoctorFacts.ReportedStatus.self,
-          timeout: .milliseconds(2500)), true
-      )
+      return (try await LocalClient(directory).status(timeout: .milliseconds(2500)), true)
     } catch is APIError {
       return (nil, true)
     } catch {

@@ -120,31 +120,6 @@ struct DoctorFacts: Sendable {
     /// Whether the kubeconfig trusts the CA in the data dir.
     var trustsCA = true
   }
-  /// The answer of the running agent to `GET /v1/status`.
-  struct ReportedStatus: Sendable, Decodable {
-    struct Node: Sendable, Decodable {
-      var name: String
-      var role: String
-      var status: String
-      var state: String
-      /// Why the Node of a member in contact is not Ready.
-      var reason: String?
-    }
-    var highAvailability: Bool
-    var canLose: Int
-    var quorumHeld: Bool
-    var summary: String
-    var leader: String?
-    var standstill: String?
-    var confirmed: Bool
-    var nodes: [Node]
-    /// Nil in answers of earlier versions.
-    var alerts: [Alert]?
-    /// The datastore's condition; nil in answers of earlier versions.
-    var datastore: DatastoreCondition?
-    /// The flags in `args/` by which nodes differ; nil if there are none.
-    var differences: [String]?
-  }
   /// The process of the agent.
   struct AgentProcess: Sendable {
     var pid: Int32
@@ -209,7 +184,7 @@ struct DoctorFacts: Sendable {
   var state: Cluster?
   var worker: ReadResult<WorkerState> = .absent
   /// The status that the running agent reports.
-  var agentStatus: ReportedStatus?
+  var agentStatus: StatusAnswer?
   var peers: [Peer] = []
   /// The API servers to which a worker forwards clients, and why they could not be reached. They
   /// are those of provider.yaml or, if that cannot be read, the control plane's latest list.

@@ -2,9 +2,13 @@
 package struct YAMLEncoder {
   package init() {}
 
-  package func encode(_ value: some Encodable) throws -> String {
+  /// Returns the text of a value.
+  /// - Parameter omitted: the keys of the outermost mapping that are left out.
+  package func encode(_ value: some Encodable, omitting omitted: Set<String> = []) throws -> String
+  {
     let root = EncodedValue()
     try root.encode(value)
+    root.items.removeAll { omitted.contains($0.key) }
     return try YAMLWriter.text(of: root)
   }
 }

@@ -68,19 +68,12 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     }
     if waitAvailable { try await waitUntilAvailable() }
     do {
-      show(waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30)))
+      Terminal.out(
+        waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30)))
     } catch let error as NotRunning {
-      show(notRunning(error))
+      Terminal.out(notRunning(error))
       throw ExitCode.failure
     }
-  }
-
-  /// Prints an answer. On a terminal the first line is red if it reports an outage.
-  private func show(_ text: String) {
-    let end = text.firstIndex(of: "\n") ?? text.endIndex
-    guard isInteractive, !text.hasPrefix("muster is running") else { return Terminal.out(text) }
-    Terminal.out(
-      Terminal.coloured(String(text[..<end]), .red, on: STDOUT_FILENO) + String(text[end...]))
   }
 
   /// Whether a person reads the output.
@@ -143,9 +136,8 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   /// Returns what prevents it now; an agent that is not running or still starting does too.
   private func availabilityObstacle() async throws -> String? {
     do {
-      let answer = try await agent.client.call(
-        API.status.with(.format, "json"), as: AvailabilityAnswer.self, timeout: .seconds(10))
-      if let obstacle = answer.obstacle { return obstacle }
+      let answer = try await agent.client.status(timeout: .seconds(10))
+      if let obstacle = answer.restartObstacle { return obstacle }
       do {
         let components = try await agent.client.call(
           API.components.with(.brief), timeout: .seconds(10))
@@ -165,9 +157,12 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   private func notRunning(_ error: NotRunning) -> String {
     switch format {
-    case .pretty, .short: "\(error)\n"
-    case .yaml: "schemaVersion: 1\nmuster:\n  running: False\n"
-    case .json: "{\n  \"running\" : false,\n  \"schemaVersion\" : 1\n}\n"
+    case .pretty, .short:
+      let text = "\(error)\n"
+      let first = text.prefix { $0 != "\n" }
+      return Terminal.coloured(String(first), .red, on: STDOUT_FILENO) + text[first.endIndex...]
+    case .yaml: return "schemaVersion: 1\nmuster:\n  running: False\nrunning: false\n"
+    case .json: return "{\n  \"running\" : false,\n  \"schemaVersion\" : 1\n}\n"
     }
   }
 }

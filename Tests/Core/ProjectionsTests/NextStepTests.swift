@@ -10,7 +10,8 @@ struct NextStepTests {
   /// Returns the report of n1, which leads and finds all other nodes ready except the given ones.
   private func report(
     _ builder: ClusterBuilder, silent: [Int: Int64?] = [:], hindered: [Int: Fitness] = [:],
-    hasLeader: Bool = true, unseen: Set<NodeID> = [], after seconds: Int64 = 125
+    hasLeader: Bool = true, unseen: Set<NodeID> = [], after seconds: Int64 = 125,
+    alerts: [Alert] = []
   ) -> StatusReport {
     var sightings: [NodeID: ObservedHealth.NodeObservation] = [:]
     var healthy: Set<NodeID> = [NodeID(1)]
@@ -31,10 +32,12 @@ struct NextStepTests {
       health.observation[NodeID(UInt64(number))] = fitness
       health.observations[NodeID(UInt64(number))]?.isLinkClosed = fitness == .unlinked
     }
-    return StatusReport(
+    var facts = StatusFacts(
       builder.cluster, now: builder.now + .seconds(seconds), observedHealth: health,
       basis: .confirmed
     )
+    facts.alerts = alerts
+    return StatusReport(facts)
   }
 
   @Test("Workers are promoted before more machines are requested")
@@ -87,10 +90,9 @@ struct NextStepTests {
     #expect(
       report(builder, hindered: [3: .stalled]).next
         == "make room on the disk of n3 (muster doctor there says where)")
-    var dead = report(builder, silent: [3: 12_000], hindered: [3: .stalled])
-    dead.add([
-      Alert(ConditionID(kind: Alert.kubernetes), text: "the kubelet ends on n3", fix: "look on n3")
-    ])
+    let alert = Alert(
+      ConditionID(kind: Alert.kubernetes), text: "the kubelet ends on n3", fix: "look on n3")
+    let dead = report(builder, silent: [3: 12_000], hindered: [3: .stalled], alerts: [alert])
     #expect(dead.next?.hasPrefix("bring n3 back") == true)
   }
 

@@ -39,10 +39,10 @@ import Testing
         .init(name: "n\(n)", applied: n == dead ? nil : cluster.lastIndex)
       },
       comparedAt: 1, divergent: [], endpointIndexes: [NodeID(4): cluster.endpointIndex])
+    var status = StatusFacts(cluster, now: time(seconds), observedHealth: health, basis: .confirmed)
+    status.roleChanges = roleChanges
     return (
-      StatusReport(
-        cluster, now: time(seconds), observedHealth: health, basis: .confirmed,
-        roleChanges: roleChanges),
+      StatusReport(status),
       Health(facts).assertions.filter { !$0.holds }.map { "\($0.id): \($0.detail)" }
     )
   }
@@ -56,7 +56,7 @@ import Testing
     let (status, failures) = reports(.known(problems: [NodeID(4): "the Node is missing"]))
     #expect(status.pretty.contains("\n  n4 is starting\n") && status.next == nil)
     #expect(status.pretty.contains("worker   starting") && !status.pretty.contains("not Ready"))
-    #expect(status.yaml.contains("state: not ready\n") && status.yaml.contains("starting: True\n"))
+    #expect(status.nodes.rows[3].state == .notReady && status.nodes.rows[3].isStarting)
     #expect(failures == ["kubernetes: n4 is not Ready: the Node is missing"])
   }
 
@@ -112,7 +112,7 @@ import Testing
     #expect(failures == ["kubernetes: \(sentence)"] && status.pretty.contains(sentence))
     #expect(status.nodes.rows.map(\.status) == [.ready, .notReady, .ready, .notReady])
     #expect(status.nodes.text(wide: false, on: .pipe).split(separator: "\n")[2].hasSuffix(reason))
-    #expect(status.yaml.contains("    reason: \"\(reason)\"\n"))
+    #expect(status.nodes.rows[1].reason == reason)
     #expect(status.next?.hasPrefix("install a network plugin") == true)
     #expect(status.highAvailability.isHighlyAvailable)
   }

@@ -48,7 +48,6 @@ import Testing
     builder.join(5, .worker)
     let report = report(builder, observedHealth(builder, healthy: nodes(1, 2, 3)))
     try expect(report.pretty, matches: "microk8s/status-healthy.txt")
-    try expect(report.yaml, matches: "microk8s/status-healthy.yaml")
     #expect(report.short == "muster is running\nhigh-availability: yes\n")
     #expect(report.leader == "n1")
     #expect(report.kubernetes == .membershipOnly)
@@ -118,14 +117,12 @@ import Testing
       [2: nil, 4: .voter], cause: .departure,
       departing: .init(node: NodeID(2), kind: .leave, forced: false), joint: true, settle: false)
     try expect(report(builder, nil, .replayed).pretty, matches: "microk8s/status-leaving.txt")
-    try expect(report(builder, nil, .replayed).yaml, matches: "microk8s/status-leaving.yaml")
     // A replayed state cannot tell whether the program was running.
     let short = report(builder, nil, .replayed).short
     #expect(
       short == "as of index \(builder.cluster.lastIndex) (\(builder.cluster.lastTime.rfc3339))\n"
         + "high-availability: yes\n")
     #expect(!report(builder, nil, .replayed).pretty.contains("is running"))
-    #expect(!report(builder, nil, .replayed).yaml.contains("running: True"))
   }
 
   @Test("The recorded suspicion and the current observation are shown side by side")
@@ -134,11 +131,11 @@ import Testing
     let index = builder.cluster.lastIndex
     builder.suspect(3)
     func sentences(_ observedHealth: ObservedHealth?) -> [String] {
-      StatusReport(
+      var facts = StatusFacts(
         builder.cluster, now: builder.now + .seconds(192), observedHealth: observedHealth,
-        basis: .confirmed,
-        suspicions: [NodeID(3): Suspicion(index: index + 1, by: "n1")]
-      ).problems.map(\.sentence)
+        basis: .confirmed)
+      facts.suspicions = [NodeID(3): Suspicion(index: index + 1, by: "n1")]
+      return StatusReport(facts).problems.map(\.sentence)
     }
     let recorded = "n3: recorded: suspected by n1 (index \(index + 1), 3m12s ago)"
     #expect(sentences(nil) == [recorded])
@@ -177,14 +174,31 @@ import Testing
         == "muster maintenance exit n2 and muster maintenance exit n3, once their work is done")
   }
 
+  @Test("A voter whose datastore has failed stops counting before the leader reports it")
+  func failedDatastore() {
+    let builder = ClusterBuilder(controlPlane: 3)
+    var facts = StatusFacts(
+      builder.cluster, now: builder.now,
+      observedHealth: observedHealth(builder, healthy: nodes(1, 2, 3)), basis: .confirmed)
+    #expect(StatusReport(facts).highAvailability.isHighlyAvailable)
+    facts.datastore = DatastoreCondition(
+      problems: [.init(.failed, on: "n3", "it ended", fix: "restart n3")])
+    let report = StatusReport(facts)
+    #expect(!report.highAvailability.isHighlyAvailable)
+    #expect(report.highAvailability.uncounted == ["n3"])
+    #expect(report.next == "restart n3")
+  }
+
   @Test("A worker is told on which node to type the next step")
   func adviceOnWorker() {
     let builder = ClusterBuilder(controlPlane: 3)
     func onWorker(_ advice: String) -> String? {
-      var report = report(builder, observedHealth(builder, healthy: nodes(1, 2, 3)))
-      report.next = advice
-      report.address(toWorker: NodeID(4))
-      return report.next
+      var facts = StatusFacts(
+        builder.cluster, now: builder.now,
+        observedHealth: observedHealth(builder, healthy: nodes(1, 2, 3)), basis: .confirmed)
+      facts.alerts = [Alert("swap", text: "n3 swaps", fix: advice)]
+      facts.askingWorker = NodeID(4)
+      return StatusReport(facts).next
     }
     #expect(onWorker("muster maintenance exit n3") == "on n1: muster maintenance exit n3")
     for placed in ["on n2: muster start", "bring n3 back (muster doctor there says why)"] {
@@ -209,9 +223,9 @@ import Testing
   func kubernetes() {
     var builder = ClusterBuilder(controlPlane: 3)
     builder.setReady(2, false)
-    let report = StatusReport(
-      builder.cluster, now: builder.now, observedHealth: nil, basis: .replayed, realAPIServers: true
-    )
+    var facts = StatusFacts(builder.cluster, now: builder.now, observedHealth: nil, basis: .replayed)
+    facts.hasRealAPIServers = true
+    let report = StatusReport(facts)
     #expect(report.kubernetes == .servers(ready: 2, total: 3))
     #expect(
       report.pretty.contains(
@@ -246,7 +260,9 @@ import Testing
     func line(_ linked: Set<NodeID>, _ health: ObservedHealth?, _ basis: StatusReport.Basis)
       -> String?
     {
-      report(builder, health, basis).outage(linked: linked, now: now)
+      var facts = StatusFacts(builder.cluster, now: now, observedHealth: health, basis: basis)
+      facts.linked = linked
+      return StatusReport(facts).outage
     }
     let lost = observedHealth(builder, healthy: [], hasLeader: false)
     let begin = (now - .seconds(300)).rfc3339.dropFirst(11).prefix(5)
@@ -266,16 +282,5 @@ import Testing
         == "QUORUM LOST: 3 of 3 voters in contact, 1 able to decide")
     #expect(line([], observedHealth(builder, healthy: nodes(1, 2)), .confirmed) == nil)
     #expect(line([], nil, .replayed) == nil)
-  }
-
-  @Test("Text from outside cannot break out of a YAML string")
-  func quoting() {
-    var builder = ClusterBuilder()
-    var node = record(2, at: "[fd00::2]", .controlPlane)
-    node.domainField = "a\"b\\c\n\u{1b}"
-    builder.append(.nodeJoined(NodeJoined(node: node, token: TokenID(0x7f3a))))
-    let yaml = report(builder, nil, .replayed).yaml
-    #expect(yaml.contains("    failureDomain: \"a\\\"b\\\\c\\\\u000a\\\\u001b\"\n"))
-    #expect(yaml.contains("    address: '[fd00::2]:25000'\n"))
   }
 }

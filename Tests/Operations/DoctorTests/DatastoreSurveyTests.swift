@@ -51,13 +51,14 @@ struct DatastoreSurveyTests {
     var obstacle: String?
 
     init(_ survey: DatastoreSurvey) throws {
-      status = StatusReport(
+      var gathered = StatusFacts(
         survey.cluster, now: DoctorTests.now, observedHealth: survey.health, basis: .confirmed)
-      status.add([], datastore: survey.condition)
-      let json = try JSONEncoder().encode(StatusJSON(status))
-      obstacle = try JSONDecoder().decode(AvailabilityAnswer.self, from: json).obstacle
+      gathered.datastore = survey.condition
+      status = StatusReport(gathered)
+      let json = try JSONEncoder().encode(StatusAnswer(status))
       var facts = DoctorTests.healthyFacts()
-      facts.agentStatus = try JSONDecoder().decode(DoctorFacts.ReportedStatus.self, from: json)
+      facts.agentStatus = try JSONDecoder().decode(StatusAnswer.self, from: json)
+      obstacle = facts.agentStatus?.restartObstacle
       doctor = Diagnosis(facts).findings.first { $0.level == .warn || $0.level == .fail }
       var judged = HealthFacts(
         cluster: survey.cluster, observedHealth: survey.health, isConfirmed: true, replicas: [],
@@ -123,8 +124,7 @@ struct DatastoreSurveyTests {
       #expect((reports.doctor?.level == .fail) == (problem.level == .outage))
       let obstacle = problem.level == .warning ? nil : problem.text
       #expect(reports.obstacle == obstacle && reports.health?.detail == obstacle)
-      let outage = reports.status.outage(linked: [], now: DoctorTests.now)
-      #expect((outage != nil) == (problem.level == .outage))
+      #expect((reports.status.outage != nil) == (problem.level == .outage))
     }
   }
 

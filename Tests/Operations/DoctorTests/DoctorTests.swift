@@ -48,6 +48,16 @@ struct DoctorTests {
       leader: NodeID(1), term: 1, lastIndex: 100, lastTime: now, endpointIndex: 3)
   }
 
+  /// Returns the status of three fit voters, with the row of n1 only.
+  private static func healthyStatus() -> StatusAnswer {
+    let health = ObservedHealth(
+      observer: NodeID(1), observation: Observation(fit: [NodeID(1), NodeID(2), NodeID(3)]))
+    var status = StatusAnswer(
+      StatusReport(state(), now: now, observedHealth: health, basis: .confirmed))
+    status.nodes.removeLast(2)
+    return status
+  }
+
   static func token(uses: UInt32, expires: Timestamp?) -> Token {
     Token(
       issued: TokenIssued(
@@ -100,10 +110,7 @@ struct DoctorTests {
     facts.kubernetes = .init(
       ca: .value(.init(from: .epoch, until: Timestamp(seconds: 253_402_300_799))),
       client: .value(.init(from: .epoch, until: Timestamp(seconds: 253_402_300_799))))
-    facts.agentStatus = .init(
-      highAvailability: true, canLose: 1, quorumHeld: true, summary: "can lose: 1 more node",
-      leader: "n1", confirmed: true,
-      nodes: [.init(name: "n1", role: "control-plane", status: "Ready", state: "ready")])
+    facts.agentStatus = healthyStatus()
     facts.peers = [2, 3].map {
       .init(
         name: "n\($0)", cluster: "127.0.15.\($0):25000", datastore: "127.0.15.\($0):19001",
@@ -210,5 +217,16 @@ struct DoctorTests {
     #expect(diagnosis.isGood)
     let finding = diagnosis.findings.first { $0.id == "MU-SYS-06" }
     #expect(finding?.level == .warn && finding?.fix == "sudo muster doctor --data-dir /data")
+  }
+}
+
+extension StatusAnswer.Node {
+  /// Creates a row with the fields that the doctor reads.
+  init(name: String, role: String, status: String, state: String) {
+    self.init(NodeTable(DoctorTests.state(), now: DoctorTests.now).rows[1])
+    self.name = name
+    self.role = role
+    self.status = status
+    self.state = state
   }
 }

@@ -4,9 +4,7 @@ import AgentAPI
 import Basics
 import Crypto
 import EventHistory
-import Hooks
 import Hummingbird
-import Lifecycle
 import Membership
 import NIOCore
 import NIOHTTP1
@@ -19,7 +17,6 @@ import Platform
 import Projections
 import Replication
 import Reports
-import StorageFeature
 
 extension Routes {
   var health: [ServedRoute] {
@@ -67,12 +64,6 @@ extension Routes {
 
   var state: [ServedRoute] {
     [
-      answer(API.status) { call in
-        let text = try await status(call.query)
-        try call.check()
-        return text
-      },
-      answer(API.nodes) { try await nodes($0.query) },
       serve(API.health) { _ in try await clusterHealth() },
       serve(API.endpoints) { call in
         if case .key = call.client, case let member = try call.member, member.role == .worker,
@@ -124,82 +115,6 @@ extension Routes {
     ]
   }
 
-  /// Failing hooks, unfinished commands and doubtful options of this node.
-  private var ownProblems: [NodeProblem] {
-    func problem(_ text: String) -> NodeProblem {
-      NodeProblem(name: agent.settings.name, recorded: nil, observed: text)
-    }
-    return agent.hooks.failures.map { problem($0.sentence(now: .now)) }
-      + PendingIntents(agent.acting).problems
-      + agent.settings.options.warnings.map(problem)
-  }
-
-  private func status(_ query: Query) async throws -> String {
-    let format = query[.format] ?? "pretty"
-    if case .worker(let worker) = agent.mode {
-      let route = API.status.with(.format, format).with(.here, agent.file.nodeID)
-        .with(.outage, if: query.flag(.outage)).fitting(query.screen)
-      let text = try await worker.ask(route)
-      guard format == "pretty" else { return text }
-      return text + ownProblems.map { query.screen.wrapped($0.sentence) + "\n" }.joined()
-    }
-    let node = try agent.controlPlane("tell the state")
-    if let seconds = try query.number(.wait) {
-      let deadline = Deadline(after: .seconds(min(seconds, 86400)))
-      while await !node.driver.confirm(timeout: .milliseconds(500)) {
-        guard !deadline.hasPassed, !node.appliedState.isClosed else {
-          throw APIError.timedOut(agent.unreadiness ?? "no leader confirmed its state in time")
-        }
-      }
-    }
-    var view = try await clusterView(node, consistent: query.flag(.consistent), query)
-    async let remoteProblems = MemberQueries(agent).remoteIntentProblems
-    let condition = await DatastoreQueries(agent).datastoreCondition(node)
-    view.discountFaults(of: condition)
-    var report = view.report(realAPIServers: agent.settings.apiserverEndpoint != nil)
-    report.problems += ownProblems
-    report.problems += await remoteProblems
-    report.add(agent.board.alerts, datastore: condition)
-    // On a terminal, the outage comes before the lines that programs read.
-    let isVoter = report.nodes.rows.contains { $0.isHere && $0.datastoreRole == .voter }
-    let linked = node.appliedState.links.peers(respondingOnly: isVoter)
-    let outage = query.flag(.outage) ? report.outage(linked: linked, now: .now) : nil
-    if let callerID = query[.here] {
-      report.address(toWorker: callerID)
-    }
-    report.backup = await agent.backupStatus(node)?.report
-    report.stakes = await VolumeQueries(AgentAccess(agent)).known?.stakes ?? []
-    let text = try AnswerRenderer.status(report, format: format, on: query.screen)
-    return (outage.map { $0 + "\n" } ?? "") + text
-  }
-
-  private func nodes(_ query: Query) async throws -> String {
-    let format = query[.format] ?? "table"
-    if case .worker(let worker) = agent.mode {
-      return try await worker.ask(API.nodes.with(.format, format).fitting(query.screen))
-    }
-    let node = try agent.controlPlane("list nodes")
-    let view = try await clusterView(node, consistent: query.flag(.consistent), query)
-    return try AnswerRenderer.nodes(
-      view.report(realAPIServers: false), format: format, on: query.screen)
-  }
-
-  private func clusterView(_ node: ControlPlane, consistent: Bool, _ query: Query) async throws
-    -> ClusterView
-  {
-    let viewTimeout: Duration = consistent ? query.timeout : .milliseconds(250)
-    let view = await ClusterView.current(on: node, timeout: viewTimeout)
-    guard !consistent || view.basis == .confirmed else {
-      throw APIError.timedOut(
-        "no leader confirmed that this is the latest state; without --consistent this "
-          + "node answers with its own view")
-    }
-    guard view.state.isFormed else {
-      throw APIError.noLog
-    }
-    return view
-  }
-
   /// Returns the endpoints, at once or when they change (`after`, `wait`).
   private func endpoints(_ query: Query) async throws -> Response {
     let node = try agent.controlPlane("tell endpoints")
@@ -243,7 +158,8 @@ extension Routes {
     async let condition = DatastoreQueries(agent).settledDatastoreCondition(node)
     let answers = try await replicas(awaitsOneIndex: false)
     let datastore = await condition
-    let view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
+    var view = await ClusterView.current(on: node, timeout: .milliseconds(1000))
+    view.observedHealth = view.observedHealth.including(datastore, in: view.state)
     var facts = HealthFacts(view, answers)
     facts.datastore = datastore
     if let address = view.state.sharedAPIAddress {

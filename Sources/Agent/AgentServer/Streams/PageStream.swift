@@ -158,8 +158,10 @@ struct PageStream: Sendable {
         ageSeconds: $0.exists ? $0.ageSeconds : nil, isOverdue: $0.ageSeconds > $0.limitSeconds)
     }
     let (cluster, health) = await node.observed()
-    var report = StatusReport(cluster, now: .now, observedHealth: health, basis: .confirmed)
-    report.add(agent.board.alerts, datastore: datastore)
+    var facts = StatusFacts(cluster, now: .now, observedHealth: health, basis: .confirmed)
+    facts.alerts = agent.board.alerts
+    facts.datastore = datastore
+    let report = StatusReport(facts)
     let availability = report.highAvailability
     let rows = report.nodes.rows
     let isVoter = cluster.voters.contains(health.observer)

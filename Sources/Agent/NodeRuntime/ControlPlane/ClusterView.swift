@@ -35,18 +35,11 @@ package struct ClusterView: Sendable {
       roleChanges: cluster.runsKubernetes ? node.log.roleChanges(in: cluster) : [:])
   }
 
-  /// Stops counting the voters whose part of the datastore has a fault. The leader's report says so
-  /// only a moment later.
-  package mutating func discountFaults(of datastore: DatastoreCondition) {
-    let faulty = datastore.failures.compactMap(\.node).compactMap { state.node(named: $0)?.id }
-    for id in faulty where observedHealth.observation[id] == .fit {
-      observedHealth.observation[id] = .noDatastore
-    }
-  }
-
-  package func report(realAPIServers: Bool) -> StatusReport {
-    StatusReport(
-      state, now: .now, observedHealth: observedHealth, basis: basis, suspicions: suspicions,
-      roleChanges: roleChanges, realAPIServers: realAPIServers)
+  /// The facts of `status` that the view has.
+  package var facts: StatusFacts {
+    var facts = StatusFacts(state, now: .now, observedHealth: observedHealth, basis: basis)
+    facts.suspicions = suspicions
+    facts.roleChanges = roleChanges
+    return facts
   }
 }

@@ -1,0 +1,75 @@
+package import Basics
+package import Membership
+
+/// Everything that a `StatusReport` is built from. The agent gathers the facts of the present, and
+/// the history those of a past moment.
+package struct StatusFacts: Sendable {
+  /// What became known about a past moment only afterwards.
+  package struct LaterFindings: Sendable {
+    /// The nodes that were already out of contact.
+    package var problems: [NodeProblem]
+    /// Whether the node that answers was in contact with a leader.
+    package var hasLeader: Bool
+
+    package init(problems: [NodeProblem], hasLeader: Bool) {
+      self.problems = problems
+      self.hasLeader = hasLeader
+    }
+  }
+
+  // MARK: From the log
+
+  package var cluster: Cluster
+  package var basis: StatusReport.Basis
+  /// The reference time for ages.
+  package var now: Timestamp
+  /// How nodes came under suspicion, as far as known.
+  package var suspicions: [NodeID: Suspicion] = [:]
+  /// When nodes were last promoted or demoted, as far as known.
+  package var roleChanges: [NodeID: Timestamp] = [:]
+  /// Nil for the present, and if nothing was found.
+  package var laterFindings: LaterFindings?
+
+  // MARK: From running nodes
+
+  /// Nil for a replayed state.
+  package var observedHealth: ObservedHealth?
+  /// The nodes with an open link to the answering node.
+  package var linked: Set<NodeID> = []
+  /// The condition of the Kubernetes datastore; nil for a replayed state.
+  package var datastore: DatastoreCondition?
+  /// The conditions that fail.
+  package var alerts: [Alert] = []
+  /// Failing hooks, unfinished commands and doubtful options, as their nodes report them.
+  package var reportedProblems: [NodeProblem] = []
+  /// Whether the nodes run Kubernetes' own API servers, even if the log does not say so.
+  package var hasRealAPIServers = false
+  /// Nil for a replayed state.
+  package var backup: BackupReport?
+  /// What the loss of a node would cost of its volumes, in a sentence for each.
+  package var stakes: [String] = []
+  /// The worker that asks for the report; nil if the answering node itself does.
+  package var askingWorker: NodeID?
+
+  package init(
+    _ cluster: Cluster, now: Timestamp, observedHealth: ObservedHealth?, basis: StatusReport.Basis
+  ) {
+    self.cluster = cluster
+    self.now = now
+    self.observedHealth = observedHealth
+    self.basis = basis
+  }
+}
+
+extension ObservedHealth {
+  /// Returns this observation with the faults that the datastores have reported directly. The
+  /// leader's report has them only a moment later.
+  package func including(_ datastore: DatastoreCondition?, in cluster: Cluster) -> ObservedHealth {
+    var health = self
+    let faulty = datastore?.failures.compactMap(\.node).compactMap { cluster.node(named: $0)?.id }
+    for id in faulty ?? [] where observation[id] == .fit {
+      health.observation[id] = .noDatastore
+    }
+    return health
+  }
+}
