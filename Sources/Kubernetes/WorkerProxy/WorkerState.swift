@@ -36,6 +36,20 @@ package struct WorkerState: Equatable {
     return seeds.filter { !now.contains($0.key) }
   }
 
+  /// The addresses at which former servers had their API servers, unless a current server has
+  /// taken over the host.
+  package var formerAPIServers: Set<String> {
+    let currentHosts = Set(list.servers.compactMap { Address($0.cluster)?.host })
+    // The last list with a leaving server may lack its API server, but the ports are usually alike.
+    let ports = Set(
+      seeds.compactMap { ($0.apiserver ?? $0.unwatched).flatMap { Address($0) }?.port })
+    let hosts = earlier.compactMap { Address($0.cluster)?.host }.filter {
+      !currentHosts.contains($0)
+    }
+    return Set(
+      hosts.flatMap { host in ports.compactMap { Address(host: host, port: $0)?.description } })
+  }
+
   /// Returns whether an error should be ignored because it comes from a former server, which may
   /// have left the cluster and not know this node.
   package func canIgnore(_ server: Server, _ error: APIError) -> Bool {

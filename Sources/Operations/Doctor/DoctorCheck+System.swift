@@ -116,13 +116,15 @@ extension DoctorCheck {
         return .warn(
           arguments.unknownFlags.joined(separator: "; "),
           next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
-      case .value(let arguments) where arguments.refreshInterval == .zero:
+      case .value(let arguments) where arguments.isPinned:
         return .pass("--refresh-interval 0: you maintain provider.yaml, the agent does not")
       case .value(let arguments):
         return .pass("refreshed every \(arguments.refreshInterval.wholeSeconds) s")
       case .absent: return .pass("not there, so defaults apply")
       case .unusable(let reason), .unreadable(let reason):
-        return .fail(reason, next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
+        return .fail(
+          "\(reason). A running agent keeps its last valid flags",
+          next: "${EDITOR:-vi} \(facts.path("args/apiserver-proxy"))")
       }
     },
     onWorker("PRX-04", "worker.json") { facts in
@@ -140,11 +142,15 @@ extension DoctorCheck {
   ]
 
   /// Checks a list that the operator maintains. It may name servers outside the cluster, such as a
-  /// load balancer. A server is gone if it does not answer and is not one of the cluster's.
+  /// load balancer. A server is gone if it is not one of the cluster's, and does not answer or has
+  /// left. A server that has left still answers, for another cluster.
   private static func pinned(_ facts: DoctorFacts, _ listed: [Address]) -> Verdict {
     let known = facts.worker.value?.list
     let servers = Set(known?.addresses ?? [])
-    let gone = facts.apiservers.filter { $0.problem != nil && !servers.contains($0.address) }
+    let former = facts.worker.value?.formerAPIServers ?? []
+    let gone = facts.apiservers.filter {
+      !servers.contains($0.address) && ($0.problem != nil || former.contains($0.address))
+    }
     let next = "${EDITOR:-vi} \(facts.path("args/traefik/provider.yaml"))"
     let lacking = servers.subtracting(listed.map(\.description)).sorted()
     let additions = "\(lacking.joined(separator: " ")), which the control plane has at index "

@@ -282,7 +282,7 @@ struct DoctorFacts: Sendable {
   static let firstSteps = "muster init begins a cluster, and muster join joins one"
 
   /// Whether the operator, not the agent, maintains a worker's provider.yaml.
-  var isPinned: Bool { proxyArguments.value?.refreshInterval == .zero }
+  var isPinned: Bool { proxyArguments.value?.isPinned == true }
 
   /// Returns the command, after the one that stops the agent if it runs.
   func afterStop(_ command: String) -> String { (stopCommand.map { "\($0); " } ?? "") + command }

@@ -289,6 +289,34 @@ extension Program {
       }
     }
 
+    @Test("a running worker follows its flags: it gives up provider.yaml, and takes it back")
+    func pinnedWhileRunning() async throws {
+      try await withSandbox { sandbox in
+        let cluster = try await sandbox.startNode("n1")
+        let worker = try await sandbox.startNode("w1")
+        try await cluster.admit(worker, worker: true)
+        let fixture = try ProxyFixture(sandbox, listen: worker.address + ":16443")
+        let flags = worker.data + "/args/apiserver-proxy"
+        let provider = worker.data + "/args/traefik/provider.yaml"
+        let text = ProxyTests.providerYAML(of: [fixture.one])
+        try "--traefik-config traefik.yaml --refresh-interval 0\n".write(
+          toFile: flags, atomically: true, encoding: .utf8)
+        try text.write(toFile: provider, atomically: true, encoding: .utf8)
+        try await cluster.admit(try await sandbox.startNode("n2"))
+        try await eventually("the worker knows the new control plane") {
+          let state = try? String(contentsOfFile: worker.data + "/worker.json", encoding: .utf8)
+          return state?.contains("\"n2\"") == true
+        }
+        try await eventually("the worker uses the file") { fixture.answeringServer() == "one" }
+        #expect(try String(contentsOfFile: provider, encoding: .utf8) == text)
+
+        try "--refresh-interval 1s\n".write(toFile: flags, atomically: true, encoding: .utf8)
+        try await eventually("the agent writes the file again") {
+          try String(contentsOfFile: provider, encoding: .utf8).contains(cluster.address + ":16443")
+        }
+      }
+    }
+
     @Test("a worker corrects an edited server list, and keeps the rest of the file")
     func correctsEditedList() async throws {
       try await withSandbox { sandbox in

@@ -226,6 +226,9 @@ import Testing
       ("# --refresh-interval 0\n", 30), ("\u{feff}--refresh-interval 0\n", 0),
       ("\u{2013}refresh-interval 0\n", 0), ("refresh\u{2011}interval\u{a0}0\n", 0),
       ("--refresh-interval \u{201c}0\u{201d}  # mine\n", 0),
+      ("--traefik-config /x/traefik.yaml --refresh-interval 0\n", 0),
+      ("--refresh-interval=0 --kubeconfig \"/my files/x\"", 0), ("--refresh-interval\n0\n", 0),
+      ("--kubeconfig x \\\n  --refresh-interval 5s\t# --refresh-interval 0", 5),
     ])
   func good(text: String, seconds: Int64) throws {
     let arguments = try ProxyArguments.parse(Array(text.utf8), file: "args")

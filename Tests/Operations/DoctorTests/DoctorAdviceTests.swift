@@ -193,4 +193,21 @@ struct DoctorAdviceTests {
       finding("PRX-02", worker)?.finding.contains(
         "2 of the 2 that it lists are gone: 127.0.15.8:16443 127.0.15.9:16443; it lacks ") == true)
   }
+
+  @Test("A pinned list that names only a server that has left fails, although that server answers")
+  func pinnedFormerServer() throws {
+    var worker = DoctorTests.healthyFacts(.worker)
+    worker.proxyArguments = .value(ProxyArguments(refreshInterval: .zero))
+    #expect(finding("PRX-02", worker)?.level == .pass)
+    let state = try #require(worker.worker.value)
+    var list = state.list
+    list.index += 1
+    list.servers = [
+      .init(
+        node: "0000000000000003", name: "n3", apiserver: "127.0.15.3:16443",
+        cluster: "127.0.15.3:25000", key: DoctorTests.digest(3).description)
+    ]
+    worker.worker = .value(try #require(state.updated(with: list)))
+    #expect(finding("PRX-02", worker)?.level == .fail)
+  }
 }

@@ -33,12 +33,13 @@ package final class WorkerNode: HookEndpointsSource {
   package let listChanges = VersionSignal()
   private let tasks = OwnedTasks()
   private let clock = SystemClock()
-  private let arguments: ProxyArguments
+  /// The flags in args/apiserver-proxy.
+  private let arguments: Shared<ProxyArguments>
   /// Ends the long poll in progress.
   private let pollEnds = VersionSignal()
 
   /// Whether provider.yaml belongs to the operator, who then chooses the API servers.
-  package var isPinned: Bool { arguments.refreshInterval == .zero }
+  package var isPinned: Bool { arguments.value.isPinned }
 
   private init(
     context: NodeContext, client: ClusterClient, proxy: TCPProxy, notify: @escaping NoticeHandler,
@@ -49,8 +50,7 @@ package final class WorkerNode: HookEndpointsSource {
     self.proxy = proxy
     self.notify = notify
     memory = Mutex(WorkerRuntimeState(state, at: clock.now))
-    self.arguments = arguments
-    for flag in arguments.unknownFlags { context.logger.warning("\(flag)") }
+    self.arguments = Shared(arguments)
   }
 
   /// Starts the proxy and follows the control plane.
@@ -72,13 +72,14 @@ package final class WorkerNode: HookEndpointsSource {
       credentials: try ClientCredentials(context.identity),
       renewCredentials: { directory.readinessCredentials() },
       onNotice: { notice in noticeHandler.value?(notice) })
+    var argumentsWatch = ProxyArgumentsWatch(directory, logger: context.logger)
     let worker = WorkerNode(
       context: context, client: client, proxy: proxy, notify: notify, state: state,
-      arguments: try ProxyArguments.load(directory))
+      arguments: try argumentsWatch.begin())
     noticeHandler.replace(by: { [weak worker] in worker?.noticed($0) })
     do {
       try await worker.listen()
-      worker.begin()
+      worker.begin(watching: argumentsWatch)
     } catch {
       await proxy.shutdown()
       throw error
@@ -106,17 +107,17 @@ package final class WorkerNode: HookEndpointsSource {
     if bound == 0, let problem { throw Failure.cannot("listen for the API servers", problem) }
   }
 
-  private func begin() {
+  private func begin(watching argumentsWatch: ProxyArgumentsWatch) {
     use(endpoints.candidates)
+    var providerWatch = newProviderWatch()
     if isPinned {
-      var watch = ProviderWatch(context.directory.provider, logger: context.logger)
       do {
-        use(try watch.begin())
+        use(try providerWatch.begin())
       } catch {
         context.logger.warning("\(error); the servers known so far are used")
       }
-      tasks.start { [watch] in await self.followProviderFile(watch) }
     }
+    tasks.start { [providerWatch] in await self.followFiles(argumentsWatch, providerWatch) }
     save()
     tasks.start { await self.follow() }
   }
@@ -210,7 +211,8 @@ package final class WorkerNode: HookEndpointsSource {
   /// The duration of a long poll: the refresh interval at most. A random part keeps
   /// workers from falling into step.
   private var pollTime: Duration {
-    let longest = isPinned ? Self.longestPoll : min(arguments.refreshInterval, Self.longestPoll)
+    let interval = arguments.value.refreshInterval
+    let longest = interval == .zero ? Self.longestPoll : min(interval, Self.longestPoll)
     let jitter = Random.number() % UInt64(max(1, longest.wholeSeconds / 5))
     return max(.seconds(1), longest - .seconds(jitter))
   }
@@ -283,7 +285,8 @@ package final class WorkerNode: HookEndpointsSource {
       if !listOnly { try state.save(context.directory) }
       let servers = usableServers
       let written = memory.withLock { $0.written }
-      if !isPinned, !servers.isEmpty,
+      let mayWrite = mayWriteProviderFile
+      if mayWrite, !servers.isEmpty,
         try ProviderStore(context.directory).write(servers), listOnly, written == servers
       {
         context.logger.warning(
@@ -292,7 +295,7 @@ package final class WorkerNode: HookEndpointsSource {
           --refresh-interval 0 in args/apiserver-proxy it is yours
           """)
       }
-      if hasLostAllServers { try ProviderStore(context.directory).removeServers() }
+      if mayWrite, hasLostAllServers { try ProviderStore(context.directory).removeServers() }
       memory.withLock {
         $0.written = servers
         $0.isUnsaved = false
@@ -305,6 +308,13 @@ package final class WorkerNode: HookEndpointsSource {
     }
   }
 
+  /// Whether the agent maintains provider.yaml. It reads the flags anew, since the operator may
+  /// have saved both files a moment ago.
+  private var mayWriteProviderFile: Bool {
+    // `followFiles` logs why the flags cannot be read.
+    !isPinned && (try? ProxyArguments.load(context.directory))?.isPinned != true
+  }
+
   /// Whether a recovery left no API server, so that the old ones must not be used.
   private var hasLostAllServers: Bool { !isPinned && state.hasLostAllServers }
 
@@ -313,12 +323,23 @@ package final class WorkerNode: HookEndpointsSource {
     proxy.setBackends(addresses.map { HostPort($0) })
   }
 
-  /// Uses the servers of the operator's provider.yaml and follows its changes.
-  private func followProviderFile(_ initialWatch: ProviderWatch) async {
-    var watch = initialWatch
-    while !Task.isCancelled {
-      try? await Task.sleep(for: ProviderWatch.pause)
-      if let addresses = watch.look() { use(addresses) }
+  private func newProviderWatch() -> ProviderWatch {
+    ProviderWatch(context.directory.provider, logger: context.logger)
+  }
+
+  /// Follows the flags, and provider.yaml while it is the operator's.
+  private func followFiles(_ flagsWatch: ProxyArgumentsWatch, _ listWatch: ProviderWatch) async {
+    var argumentsWatch = flagsWatch
+    var providerWatch = listWatch
+    while await clock.sleep(ProviderWatch.pause) {
+      if let new = argumentsWatch.look(), new != arguments.value {
+        arguments.replace(by: new)
+        providerWatch = newProviderWatch()
+        if !new.isPinned { use(endpoints.candidates) }
+        // The next poll has the new interval, and writes provider.yaml if it may.
+        pollEnds.raise()
+      }
+      if isPinned, let addresses = providerWatch.look() { use(addresses) }
     }
   }
 
