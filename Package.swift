@@ -386,9 +386,9 @@ let layers: [Target] = [
     [
       "AgentAPI", "Basics", "Certificates", "Components", "ControllerLoop", "Datastore",
       "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventHistory", "EventLog", "Hooks",
-      "KubernetesClient", "Membership", "Monitoring", "NodeChanges", "NodeFiles", "NodeKit",
-      "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
-      "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
+      "KubernetesClient", "Lifecycle", "Membership", "Monitoring", "NodeChanges", "NodeFiles",
+      "NodeKit", "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections", "Proxy",
+      "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
       "NIOCore", "NIOPosix", "NIOSSL",
     ]),
   // Gives the acts their access to a running node, and has its other commands and questions.

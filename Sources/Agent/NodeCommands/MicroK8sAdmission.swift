@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Certificates
 import EventHistory
+import Lifecycle
 import Logging
 import Membership
 package import MicroK8s
@@ -16,6 +17,8 @@ import Schema
 import Transport
 
 /// Admits MicroK8s workers as members, and signs the certificates of their kubelet and kube-proxy.
+///
+/// Such a worker passes the `AdmissionRules` like any machine. This type adds its own checks.
 ///
 /// The event that admits the worker uses up its token. As MicroK8s's client does, the worker sends
 /// the same token to request its certificates. Any control-plane node can therefore answer from the
@@ -38,7 +41,7 @@ package struct MicroK8sAdmission: NodeOperation {
     -> JSONValue
   {
     let node = try agent.controlPlane("admit nodes")
-    let secret = Digest(secret: request.token)
+    let secret = Self.digest(of: request.token)
     _ = await node.driver.confirm(timeout: .milliseconds(250))
     let token = await node.driver.withReplica { $0.cluster.token(secret: secret)?.token.id }
     guard let token else { throw MicroK8sRefusal.invalidToken }
@@ -79,11 +82,24 @@ package struct MicroK8sAdmission: NodeOperation {
     let record = NodeRecord(
       id: id, name: request.name, role: .worker, endpoints: Endpoints(cluster: address),
       key: NodeRecord.placeholderKey(id), failureDomain: "1", version: NodeRecord.microK8sVersion)
+    do {
+      try await Admission(agent.acting).requireAdmissible(microK8s: record, secret: secret)
+    } catch {
+      let refusal = APIError(describing: error)
+      throw MicroK8sRefusal.refusedJoin(
+        code: refusal.code.rawValue, message: refusal.error, of: request, from: source)
+    }
     try await append(
       .join(.init(node: record, secret: secret)), by: token, node,
       refused: { .refusedJoin(code: $0, message: $1, of: request, from: source) })
     logger.info("\(request.name) joined as a MicroK8s worker", metadata: ["address": "\(address)"])
     return try joinReply(node, address: source).document
+  }
+
+  /// Returns the digest that the log has of a token, also of one that `add-node` has converted.
+  private static func digest(of token: String) -> Basics.Digest {
+    // A text that is no token has a digest that the log does not know.
+    Digest(secret: (try? JoinString.token(chosen: token)) ?? token)
   }
 
   /// Its kubelet gets a server's certificate of the Kubernetes CA, which nothing can revoke.
@@ -150,7 +166,7 @@ package struct MicroK8sAdmission: NodeOperation {
   {
     let node = try agent.controlPlane("sign certificates")
     let source = try Self.source(channel, contacted: settings.address)
-    let secret = Digest(secret: request.secret)
+    let secret = Self.digest(of: request.secret)
     _ = await node.driver.confirm(timeout: .milliseconds(250))
     let candidates = await node.driver.withReplica { replica in
       Self.membersAwaitingCertificate(

@@ -104,7 +104,7 @@ package struct RecoveryQueries: NodeOperation {
       throw APIError("this node was removed or replaced", code: .notAllowed, .refused)
     }
     guard !isCheck else { return "" }
-    return try await InvitationIssuer(agent).connectionString(
+    return try await InvitationOperation(agent.acting).connectionString(
       for: .controlPlane, lifetime: .seconds(300), actor: member.name)
   }
 }

@@ -3,6 +3,7 @@ package import Certificates
 package import Components
 package import Hooks
 package import KubernetesClient
+package import Lifecycle
 package import Logging
 package import Membership
 package import NIOPosix

@@ -122,7 +122,7 @@ package struct Services: Sendable {
           state: agent.succession, isListening: isListening,
           takeRejectedConnection: { state.takeRejectedConnection() },
           invitation: {
-            try await InvitationIssuer(agent).connectionString(
+            try await InvitationOperation(agent.acting).connectionString(
               for: .worker, lifetime: .seconds(600), actor: settings.name)
           },
           client: client, clock: clock, logger: logger)

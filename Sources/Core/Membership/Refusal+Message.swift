@@ -52,6 +52,7 @@ extension Refusal: CustomStringConvertible {
     case .tokenUsedUp(let id, let uses, let last):
       "token \(id) is used up: it admits \(counted(Int(uses), "node")), and \(last.name) spent it"
         + " at \(last.time.rfc3339) (index \(last.index)). \(next)"
+        + ". For several nodes: muster add-node --uses 3"
     case .tokenRevoked(let id, let revocation):
       "token \(id) was revoked by \(revocation.actor) at \(revocation.time.rfc3339). \(next)"
     case .tokenRole(let id, let asked, let admits):

@@ -104,7 +104,9 @@ package struct StatusReport: Hashable, Sendable {
     stakes = facts.stakes
 
     nodes = NodeTable(state, now: facts.now, observedHealth: health)
-    if health != nil { nodes.markStarting(in: state, now: facts.now, roleChanges: facts.roleChanges) }
+    if health != nil {
+      nodes.markStarting(in: state, now: facts.now, roleChanges: facts.roleChanges)
+    }
     outage = Self.outage(facts, highAvailability, nodes)
     next = Self.nextStep(facts, health, highAvailability, nodes)
     if let worker = facts.askingWorker { nodes.markCaller(worker) }

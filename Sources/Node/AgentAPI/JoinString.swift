@@ -45,7 +45,8 @@ package struct JoinString: Sendable, Equatable {
       throw Failure(
         "cannot join: the identity of \(parts[0]) cannot be verified, because the CHECK of the "
           + "connection string has \(digits.utf8.count) digits and 32 to 64 are needed; take the "
-          + "whole string that add-node prints", .identity)
+          + "whole string that add-node prints. With only HOST:PORT/TOKEN, add --skip-verify",
+        .identity)
     }
     check = digits
   }
@@ -101,6 +102,21 @@ package struct JoinString: Sendable, Equatable {
       throw Failure("a token has 32 hex digits and nothing else", .usage)
     }
     return token
+  }
+
+  /// Returns the secret for a token that an operator chose. As in MicroK8s, it may have any 32
+  /// characters. Unless they are hex digits, the secret is derived from them.
+  /// - Throws: `Failure` with exit code 2.
+  package static func token(chosen text: String) throws(Failure) -> String {
+    if text.utf8.count == 32, text.lowercased().utf8.allSatisfy(isHex) { return text.lowercased() }
+    guard text.count == 32, Set(text).count > 4,
+      !text.contains(where: { $0 == "/" || $0.isWhitespace })
+    else {
+      throw Failure(
+        "a token has 32 characters, not all alike, and no space or slash. To make one: "
+          + "openssl rand -hex 16", .usage)
+    }
+    return String(Digest(secret: "chosen token " + text).description.prefix(32))
   }
 
   private static func isHex(_ byte: UInt8) -> Bool {

@@ -43,6 +43,9 @@ extension Error {
 
 /// `POST /v1/tokens`: creates an invitation.
 package struct InvitationRequest: Codable, Equatable, Sendable {
+  /// Ten years.
+  package static let longestLifetime = Duration.seconds(10 * 366 * 86400)
+
   /// A new command id for each invitation: 32 hex digits.
   package var command: String
   /// How often the invitation can be used; 0 for any number.

@@ -2,6 +2,7 @@ import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
+import NodeOptions
 
 struct AddNode: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -27,9 +28,12 @@ struct AddNode: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @OptionGroup var timeout: TimeoutOption
   @Option(
-    name: [.customLong("token-ttl"), .customShort("l")],
-    duration: "How long it is valid. Like 90s, 5m or 1h30m.")
-  var lifetime: Duration = .seconds(3600)
+    name: [.customLong("token-ttl"), .customShort("l")], parsing: .unconditional,
+    help: ArgumentHelp(
+      "How long it is valid, like 90s, 5m or 1h30m; -1 for ten years. (default: 1h)",
+      valueName: "duration"),
+    transform: { $0 == "-1" ? InvitationRequest.longestLifetime : try DurationText.parse($0) })
+  var lifetime: Duration?
   @Option(help: ArgumentHelp("How many nodes it admits; 0 for any number.", valueName: "n"))
   var uses: UInt32 = 1
   @Flag(help: "Admit a worker only.")
@@ -39,8 +43,8 @@ struct AddNode: AsyncParsableCommand {
   @Option(
     name: [.long, .customShort("t")],
     help: ArgumentHelp(
-      "Use this secret instead of a random one: 32 hex digits.", valueName: "hex32"),
-    transform: { try JoinString.token($0) })
+      "Use this secret instead of a random one: 32 characters.", valueName: "token"),
+    transform: { try JoinString.token(chosen: $0) })
   var token: String?
   @Option(name: formatNames(), help: "How to print it.")
   var format = Format.pretty
@@ -53,7 +57,8 @@ struct AddNode: AsyncParsableCommand {
 
   func run() async throws {
     let request = InvitationRequest(
-      command: CommandID.generate().description, uses: uses, ttlSeconds: lifetime.wholeSeconds,
+      command: CommandID.generate().description, uses: uses,
+      ttlSeconds: lifetime?.wholeSeconds ?? 3600,
       role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: token)
     let invitation = try await agent.client.append(API.invite(request), timeout: timeout.duration)
     let text = InvitationText(invitation)

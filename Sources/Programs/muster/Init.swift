@@ -67,7 +67,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       let words = CommandLine.arguments.dropFirst().map(shellQuoted)
       throw Failure("run it as root: sudo muster \(words.joined(separator: " "))")
     }
-    let token = try tokenFile.map(SharedToken.init)
+    let token = try tokenFile.map(SharedToken.init(file:))
     let optionsFile = try await checkedOptionsFile()
     let beginsEarly = directory.isFresh && directory.hasService && geteuid() == 0
     try directory.prepare()

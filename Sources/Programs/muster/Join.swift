@@ -59,6 +59,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     help: ArgumentHelp("How long to wait for a server that is not up yet.", valueName: "duration"),
     transform: { try DurationText.parse($0) })
   var wait: Duration?
+  @Flag(help: "Accept HOST:PORT/TOKEN without CHECK. The server then proves that it knows TOKEN.")
+  var skipVerify = false
   @Flag(help: "Only check whether it would be admitted.")
   var dryRun = false
   @Flag(
@@ -110,7 +112,9 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   }
 
   private func awaitServer(_ text: String, until deadline: Deadline) async throws -> JoinString {
-    guard tokenFile != nil || wait != nil || marks.given != AgentOptions() else {
+    let parts = text.split(separator: "/").map(String.init)
+    let lacksCheck = skipVerify && tokenFile == nil && parts.count == 2
+    guard lacksCheck || tokenFile != nil || wait != nil || marks.given != AgentOptions() else {
       return try JoinString(parsing: text)
     }
     try agent.directory.requireReadable()
@@ -121,6 +125,10 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     if node?.joinedBy != nil { try options.requireSameMarks() }
     if let tokenFile {
       return try await SharedToken(file: tokenFile).connection(to: text, for: node, until: deadline)
+    }
+    if lacksCheck {
+      return try await SharedToken(chosen: parts[1])
+        .connection(to: parts[0], for: node, until: deadline)
     }
     let string = try JoinString(parsing: text)
     if wait != nil, node?.joinedBy != string.digest {

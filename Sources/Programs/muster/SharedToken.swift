@@ -29,6 +29,8 @@ struct SharedToken {
     }
   }
 
+  init(chosen token: String) throws { secret = try JoinString.token(chosen: token) }
+
   /// Has the cluster admit its holders for an hour, unless it has ever done so.
   func invite(by agent: LocalAgent) async throws {
     let history = try await HistoryReader.open(agent.directory).history
@@ -52,7 +54,9 @@ struct SharedToken {
       let address = Address(server)
         ?? (try? Host(parsing: server)).flatMap({ Address(host: $0, port: 25000) })
     else {
-      throw Failure("with --token-file, name only the server, like 10.0.0.1", .usage)
+      throw Failure(
+        "\(quoted(server)) is no address. With --token-file, name only the server, like 10.0.0.1",
+        .usage)
     }
     var string = try JoinString(
       parsing: "\(address)/\(secret)/\(String(repeating: "0", count: 32))")
@@ -89,8 +93,9 @@ enum ServerWait {
         ? "\(address) has no open invitation with that token" : "\(address) does not answer"
       guard !deadline.hasPassed else {
         throw Failure(
-          "cannot join: \(problem). To wait for it, add --wait 15m. For a new invitation, run "
-            + "there: muster add-node", answer.code == 22 ? .refused : .unreachable)
+          "cannot join: \(problem). To wait for it, add --wait 15m. An invitation admits one "
+            + "node unless --uses says more. For a new one, run there: muster add-node --uses 3",
+          answer.code == 22 ? .refused : .unreachable)
       }
       if exchange(&said, with: problem) != problem { Terminal.note("waiting: \(problem)") }
       try await Task.sleep(for: .seconds(2))

@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeChanges
 import NodeFiles
@@ -63,6 +64,21 @@ import Testing
     [1, 2].contains { agents[$0].state.value.images.contains(image) }
   }
 
+  /// The client repeats a request without an outcome under the same id.
+  static let invitations = [
+    ActLaws(description: "a machine is invited") { agents in
+      let request = InvitationRequest(
+        command: CommandID.generate().description, uses: 1, ttlSeconds: 3600, role: nil, token: nil)
+      return {
+        let invitation = try await InvitationOperation(agents[2]).invite(
+          request, actor: "root", timeout: .seconds(10))
+        for secret in [invitation.token, invitation.workerToken] {
+          #expect(agents.log.cluster.token(secret: Digest(secret: secret ?? "")) != nil)
+        }
+      }
+    }
+  ]
+
   static let joins = [
     ActLaws(description: "a server joins", dispensable: probesOfPeers) {
       join($0, asWorker: false)
@@ -123,6 +139,7 @@ import Testing
     ActLaws(
       description: "a lost server rejoins", dispensable: deadServers,
       isHalfway: { $0[2].log.cluster.activeCount == 1 || $0[2].has(.leave) },
+      advisedCommand: "join",
       advised: { agents in
         try await agents.settle()
         guard agents[2].log.cluster.activeCount == 1 else { return }
@@ -154,11 +171,27 @@ import Testing
 
   @Test(
     "Each act ends done or undone, can be repeated, and says what to type",
-    arguments: joins + departures + roles + recoveries + rollouts)
+    arguments: invitations + joins + departures + roles + recoveries + rollouts)
   func keepsLaws(act: ActLaws) async throws {
     let (violations, disturbances) = try await act.check()
     for violation in violations.prefix(8) { Issue.record("\(violation)") }
     #expect(disturbances >= 5)
+  }
+
+  @Test("The law of advice accepts only what an operator can type")
+  func advice() {
+    func fault(_ text: String, needing needed: String? = nil) -> String? {
+      Advice(in: text).fault(needing: needed)
+    }
+    for text in ["n2 is silent; try again", "see: muster status", "run `muster join --cancel`"] {
+      #expect(fault(text) == nil)
+    }
+    for text in [
+      "it failed again", "muster is not running", "run muster mend", "see: muster status --force",
+    ] {
+      #expect(fault(text) != nil)
+    }
+    #expect(fault("repeat the command", needing: "join") != nil)
   }
 
   @Test("A leave can be cancelled while it waits for its handover")

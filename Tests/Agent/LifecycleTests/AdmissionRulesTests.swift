@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import Platform
 import Testing
@@ -57,6 +58,27 @@ import Testing
     #expect(refusal(try rules { request, _ in request.newestEventFormat = nil }) == "version")
     #expect(
       refusal(try rules(as: .worker) { request, _ in request.newestEventFormat = nil }) == nil)
+  }
+
+  @Test("A worker of MicroK8s passes the rules that need no agent")
+  func microK8s() async throws {
+    func refusal(at address: String, token: String) async throws -> String? {
+      let id = NodeID(9)
+      let record = NodeRecord(
+        id: id, name: "pi", role: .worker,
+        endpoints: Endpoints(cluster: try Address(parsing: address)),
+        key: NodeRecord.placeholderKey(id), failureDomain: "1", version: NodeRecord.microK8sVersion)
+      do {
+        try await Admission(agents[1]).requireAdmissible(
+          microK8s: record, secret: Digest(secret: token))
+      } catch {
+        return APIError(describing: error).code.rawValue
+      }
+      return nil
+    }
+    #expect(try await refusal(at: "10.0.0.9:25000", token: agents.invite()) == nil)
+    #expect(try await refusal(at: "10.244.0.9:25000", token: agents.invite()) == "range")
+    #expect(try await refusal(at: "10.244.0.9:25000", token: "wrong") == "token-unknown")
   }
 
   @Test("A member may repeat its join, but its copy may not")

@@ -223,7 +223,8 @@ import Testing
   func kubernetes() {
     var builder = ClusterBuilder(controlPlane: 3)
     builder.setReady(2, false)
-    var facts = StatusFacts(builder.cluster, now: builder.now, observedHealth: nil, basis: .replayed)
+    var facts = StatusFacts(
+      builder.cluster, now: builder.now, observedHealth: nil, basis: .replayed)
     facts.hasRealAPIServers = true
     let report = StatusReport(facts)
     #expect(report.kubernetes == .servers(ready: 2, total: 3))

@@ -6,6 +6,28 @@ import Testing
 extension Program {
   @Suite("Joining")
   struct JoinTests {
+    @Test("A script for MicroK8s joins with its own token, and each join ends with the truth")
+    func microK8sScript() async throws {
+      try await withSandbox { sandbox in
+        let cluster = try await sandbox.startNode("n1")
+        let second = try await sandbox.startNode("n2")
+        let third = try await sandbox.startNode("n3")
+        let token = "ThisTokenHasThirtyTwoCharacters!"
+        let string = "\(cluster.address):25000/\(token)"
+        try await cluster.succeed("add-node", "--token", token, "--token-ttl", "-1")
+        let joined = try await second.run("join", string, "--skip-verify")
+        #expect(joined.code == 0, "\(joined)")
+        #expect(joined.err.contains("two servers are no safer than one: losing n1"), "\(joined)")
+
+        let refused = try await third.run("join", string, "--skip-verify")
+        #expect(refused.code == 6 && refused.err.contains("muster add-node --uses 3"), "\(refused)")
+        try await cluster.succeed("add-node", "--token", token, "--uses", "3")
+        let last = try await third.run("join", string, "--skip-verify")
+        #expect(last.code == 0 && !last.err.contains("warning"), "\(last)")
+        #expect(try await third.status().highAvailability)
+      }
+    }
+
     @Test(
       "Each reason to refuse a token has its own message, and the node does not change"
     )

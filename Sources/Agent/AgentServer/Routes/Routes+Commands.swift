@@ -19,7 +19,7 @@ extension Routes {
   var clusterCommands: [ServedRoute] {
     [
       answer(API.invite) {
-        try await InvitationIssuer(agent).invite(
+        try await InvitationOperation(agent.acting).invite(
           $0.body, actor: $0.actor, timeout: $0.query.timeout)
       },
       answer(API.revoke) { call in

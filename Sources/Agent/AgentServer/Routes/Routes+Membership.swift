@@ -38,7 +38,9 @@ extension Routes {
       answer(API.succession) {
         try ClusterSuccession(agent).handleSuccession(await $0.body, from: $0.key)
       },
-      answer(API.invitationProof) { try await InvitationIssuer(agent).proof($0.query[.id] ?? "") },
+      answer(API.invitationProof) {
+        try await InvitationOperation(agent.acting).proof($0.query[.id] ?? "")
+      },
       perform(API.serverNotice) { call in
         guard case .worker(let worker) = agent.mode else { throw APIError.forbidden }
         try worker.follow(try await call.body, from: call.key)

@@ -1,7 +1,7 @@
 package import AgentAPI
 package import Basics
 import Logging
-import Membership
+package import Membership
 import NodeFiles
 import NodeOptions
 import Platform
@@ -18,11 +18,18 @@ package struct Admission: Sendable {
   package func admit(_ request: JoinRequest, key: Digest) async throws -> JoinAnswer {
     let replica = try node.replica(to: "admit nodes")
     let candidate = try Candidate(request, key: key)
-    return try await addingAdvice { try await admit(candidate, on: replica) }
+    guard let id = CommandID(request.command) else { throw Failure.missingCommandID }
+    return try await addingAdvice { try await admit(candidate, id: id, on: replica) }
   }
 
-  private func admit(_ candidate: Candidate, on replica: any ReplicaAccess) async throws
-    -> JoinAnswer
+  /// Throws the refusal of a MicroK8s worker, if the rules of admission have one.
+  package func requireAdmissible(microK8s record: NodeRecord, secret: Digest) async throws {
+    let cluster = try await node.replica(to: "admit nodes").cluster()
+    _ = try await rules(for: Candidate(microK8s: record, secret: secret), in: cluster).plan()
+  }
+
+  private func admit(_ candidate: Candidate, id: CommandID, on replica: any ReplicaAccess)
+    async throws -> JoinAnswer
   {
     let rules = await rules(for: candidate, in: replica.cluster())
     let plan = try rules.plan()
@@ -34,7 +41,7 @@ package struct Admission: Sendable {
     {
       throw AdmissionMessages.admittedWithoutAnswer(on: node.name, error)
     }
-    let proposal = proposal(for: candidate, with: bundle, in: rules.cluster)
+    let proposal = proposal(id, for: candidate, with: bundle, in: rules.cluster)
     let refusal = await replica.expectedRefusal(of: proposal)
     if plan != .admit, let refusal { throw refusal }
     // A node that is refused anyway gets that reason, and not that its address is unreachable.
@@ -73,16 +80,18 @@ package struct Admission: Sendable {
     return AdmissionRules(candidate: candidate, cluster: cluster, observed: observed)
   }
 
-  private func proposal(for candidate: Candidate, with bundle: OfferedBundle, in cluster: Cluster)
+  private func proposal(
+    _ id: CommandID, for candidate: Candidate, with bundle: OfferedBundle, in cluster: Cluster
+  )
     -> Request
   {
     let token = cluster.token(secret: candidate.secret)?.token.id
     let join = Command.Join(
-      node: candidate.record, secret: candidate.secret, replaces: candidate.request.replaces,
+      node: candidate.record, secret: candidate.secret, replaces: candidate.request?.replaces,
       bundle: bundle.digest)
     return Request(
-      id: candidate.command, command: .join(join),
-      actor: token.map { "token \($0)" } ?? candidate.request.name)
+      id: id, command: .join(join),
+      actor: token.map { "token \($0)" } ?? candidate.record.name)
   }
 
   /// Tries to reach the candidate: from this node and, unless it is a worker, from the peers.

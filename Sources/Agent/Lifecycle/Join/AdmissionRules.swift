@@ -7,6 +7,9 @@ import Membership
 /// These rules run on the server that the machine has asked, before the token is spent. The leader
 /// then applies those of `Cluster.decide`, which need only the log: the token, the name and the
 /// addresses.
+///
+/// They also judge the workers of MicroK8s, which send no `request`. A rule that needs one passes
+/// them.
 struct AdmissionRules {
   /// What the server has found out, apart from its log.
   struct Observations {
@@ -33,20 +36,20 @@ struct AdmissionRules {
   let cluster: Cluster
   let observed: Observations
 
-  private var request: JoinRequest { candidate.request }
+  private var request: JoinRequest? { candidate.request }
   private var record: NodeRecord { candidate.record }
 
   /// Applies all rules. The first that throws gives the refusal.
   func plan() throws -> Plan {
     try requireCloseClock()
-    try VersionRules.requireSameFormat(request.eventFormat, of: request.name, to: "join")
+    try requireSameFormat()
     // The refusals after this one reveal something about the cluster.
     try requireInvitation()
     try requireOriginal()
     try requireReadableLog()
     try requireFittingKubernetes()
     try requireSeparateNetworks()
-    if request.dryRun { return .answerDryRun(offering: offeredPrograms) }
+    if request?.dryRun == true { return .answerDryRun(offering: offeredPrograms) }
     return offeredPrograms == nil ? .admit : .demandPrograms
   }
 
@@ -55,16 +58,22 @@ struct AdmissionRules {
 
   /// The programs of Kubernetes that the candidate would take, and has not taken yet.
   var offeredPrograms: ProgramSet? {
-    request.takesPrograms == true && !isMember ? cluster.setup.programs : nil
+    request?.takesPrograms == true && !isMember ? cluster.setup.programs : nil
   }
 
   // MARK: The rules
 
   private func requireCloseClock() throws {
+    guard let request else { return }
     let offset = Timestamp(milliseconds: request.clock) - observed.now
     let distance = offset.magnitude
     guard distance > Self.largestClockOffset else { return }
     throw AdmissionMessages.clocksDiffer(by: distance)
+  }
+
+  private func requireSameFormat() throws {
+    guard let request else { return }
+    try VersionRules.requireSameFormat(request.eventFormat, of: request.name, to: "join")
   }
 
   private func requireInvitation() throws {
@@ -83,7 +92,7 @@ struct AdmissionRules {
   private func requireReadableLog() throws {
     guard record.role == .controlPlane else { return }
     try VersionRules.requireReadableLog(
-      of: cluster, by: record.name, reading: request.newestEventFormat, to: "join")
+      of: cluster, by: record.name, reading: request?.newestEventFormat, to: "join")
   }
 
   private func requireFittingKubernetes() throws {
@@ -96,8 +105,7 @@ struct AdmissionRules {
   /// Refuses a machine whose neighbours would vanish behind pods or services.
   private func requireSeparateNetworks() throws {
     guard !isMember, !candidate.isFollowing else { return }
-    let networks = (request.networks ?? []).compactMap { AddressRange($0) }
-    guard let overlap = cluster.setup.ranges?.overlap(with: networks) else { return }
+    guard let overlap = cluster.setup.ranges?.overlap(with: candidate.networks) else { return }
     throw AdmissionMessages.networksOverlap(overlap)
   }
 

@@ -122,6 +122,13 @@ enum JoinMessages {
     ProgressLine(output: "Contacting cluster at \(connection.host)")
   }
 
+  static func twoServers(dependingOn voter: String) -> ProgressLine {
+    ProgressLine(
+      progress: "note: two servers are no safer than one: losing \(voter) stops the cluster. High "
+        + "availability needs a third, which may be a small machine that joins with --arbiter. To "
+        + "invite it: muster add-node")
+  }
+
   static func alreadyJoined(_ name: String) -> ProgressLine {
     ProgressLine(
       progress: "\(name) has already joined with this string; if another machine should join, run "
@@ -167,10 +174,10 @@ enum JoinMessages {
         The node has joined the cluster and will appear in the nodes list in a few seconds.
 
         This worker reaches the API servers through its proxy, which follows changes by itself.
-        If a load balancer stands in front of the API servers, put its address into
-        \(directory.provider)
-        and set --refresh-interval 0 in
+        If a load balancer stands in front of the API servers, set --refresh-interval 0 in
         \(directory.proxyArguments)
+        and then put its address into
+        \(directory.provider)
         """)
   }
 

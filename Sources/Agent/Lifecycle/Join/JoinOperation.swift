@@ -5,6 +5,7 @@ import NodeChanges
 import NodeFiles
 import NodeOptions
 import Platform
+import Projections
 
 /// The steps of `muster join`, on the machine that joins.
 ///
@@ -38,7 +39,8 @@ package struct JoinOperation: Sendable {
     if hasJoined(by: connection) {
       try await waitForRole(within: time)
       try await waitForHooks()
-      return reportSuccess(of: join)
+      try await waitForVotes()
+      return await reportSuccess(of: join)
     }
     try node.changes.begin(.join(digest: join.dryRun ? nil : connection.digest))
     defer { node.changes.end() }
@@ -52,7 +54,7 @@ package struct JoinOperation: Sendable {
       let answer = intent.answer
     {
       try await switchCluster(intent, answer, within: time)
-      return reportSuccess(of: join)
+      return await reportSuccess(of: join)
     }
     try await requireFree(toJoin: connection, isForced: join.force == true)
     let grant = try await obtainGrant(join, connection, timeout: time.remaining)
@@ -62,7 +64,7 @@ package struct JoinOperation: Sendable {
     intent.answer = grant.answer
     try node.intents.save(intent)
     try await switchCluster(intent, grant.answer, within: grant.timeLeft)
-    reportSuccess(of: join)
+    await reportSuccess(of: join)
   }
 
   // MARK: Before the request
@@ -126,6 +128,7 @@ package struct JoinOperation: Sendable {
     try await node.apply(.join(intent, answer), report: report)
     try await waitForLog(answer, timeout: time.remaining)
     try await waitForHooks()
+    try await waitForVotes()
     report(JoinMessages.volumesStay)
     if node.runsComponents { report(JoinMessages.kubernetesStarts) }
   }
@@ -149,6 +152,18 @@ package struct JoinOperation: Sendable {
     node.announceEndpoints()
   }
 
+  /// Waits for the votes that follow from the join, so that the command's last words are about the
+  /// cluster that stays. The node is a member already, so the join succeeds without them.
+  private func waitForVotes() async throws {
+    guard let replica = node.runningReplica, let id = node.file.nodeID else { return }
+    let time = node.countdown(.seconds(10))
+    while !time.hasEnded, replica.isRunning, !node.isStopping {
+      let (cluster, health) = await replica.observed()
+      guard JoinRules.awaitsVotes(of: id, in: cluster, health.observation) else { return }
+      try await node.pause(.milliseconds(20))
+    }
+  }
+
   private func waitForHooks() async throws {
     let cluster = await node.runningReplica?.cluster()
     let index = node.file.nodeID.flatMap { cluster?.node($0)?.joinIndex }
@@ -156,7 +171,7 @@ package struct JoinOperation: Sendable {
   }
 
   /// A repeated join may ask for another role than the node has.
-  private func reportSuccess(of join: LocalJoin) {
+  private func reportSuccess(of join: LocalJoin) async {
     let asked = RequestedRole(isWorker: join.worker, isArbiter: join.arbiter)
     let held = RequestedRole(of: node.file)
     if held != asked {
@@ -165,6 +180,10 @@ package struct JoinOperation: Sendable {
       report(JoinMessages.workerUsage(node.settings.dataDirectory))
     }
     report(JoinMessages.success)
+    guard let (cluster, health) = await node.runningReplica?.observed(),
+      let voter = JoinRules.onlyVoterOfTwo(in: cluster, health.observation)
+    else { return }
+    report(JoinMessages.twoServers(dependingOn: cluster.name(of: voter)))
   }
 
   // MARK: The same command again

@@ -93,4 +93,24 @@ enum JoinRules {
   static func revealsCopy(_ error: any Error) -> Bool {
     [.copy, .identityTaken, .keyDeparted].contains((error as? APIError)?.code)
   }
+
+  /// Returns whether roles are about to change for a new server, or its voters do not count yet.
+  static func awaitsVotes(of newcomer: NodeID, in cluster: Cluster, _ observation: Observation)
+    -> Bool
+  {
+    guard observation.hasLeader, let leader = cluster.leader else { return false }
+    if cluster.joint != nil { return true }
+    // The newcomer becomes fit within a moment, and so do the nodes that it has not heard of yet.
+    var expected = observation
+    for id in observation.nodes(where: { $0 == .unknown }).union([newcomer]) { expected[id] = .fit }
+    if RolePolicy.next(cluster, leader: leader, observation: expected) != nil { return true }
+    return cluster.voters.contains(newcomer)
+      && Verdict(cluster, observation).uncounted.contains { observation[$0] != .silent }
+  }
+
+  /// Returns the server on which a cluster of two depends, if a third server would end that.
+  static func onlyVoterOfTwo(in cluster: Cluster, _ observation: Observation) -> NodeID? {
+    guard cluster.controlPlane.count == 2, cluster.policy.voters >= 3 else { return nil }
+    return Verdict(cluster, observation).critical.first
+  }
 }

@@ -26,7 +26,10 @@ package struct RejoinOperation: Sendable {
       let known = try await node.tail()
       try node.requireRoomToArchive()
       let connection = try await invitation(from: known, isForced: request.force)
-      return (connection, try await giveUp(known))
+      do { return (connection, try await addingAdvice { try await giveUp(known) }) } catch {
+        // The agent finishes a departure that it has noted, and then only a join goes on.
+        throw RecoveryMessages.notJoined(error)
+      }
     }
     defer { if let archive { report(RecoveryMessages.archived(in: archive)) } }
 

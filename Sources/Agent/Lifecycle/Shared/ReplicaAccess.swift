@@ -1,5 +1,5 @@
 package import AgentAPI
-import Basics
+package import Basics
 package import Membership
 package import Projections
 package import Schema
@@ -12,6 +12,8 @@ package protocol ReplicaAccess: Sendable {
   var leader: NodeID? { get }
   /// The index of the last applied event.
   var appliedIndex: UInt64 { get }
+  /// The time that an event would get now. It is never before that of the last event.
+  var time: Timestamp { get }
   /// The members and their addresses.
   var memberDirectory: MemberDirectory { get }
 

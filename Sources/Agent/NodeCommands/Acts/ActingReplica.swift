@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Hooks
 import Lifecycle
 import Membership
@@ -25,6 +26,7 @@ struct ActingReplica: ReplicaAccess {
 
   var leader: NodeID? { node.appliedState.leader }
   var appliedIndex: UInt64 { node.appliedIndex }
+  var time: Timestamp { node.driver.time.value }
   var memberDirectory: MemberDirectory { node.memberDirectory }
 
   func cluster() async -> Cluster { await node.cluster() }

@@ -3,7 +3,9 @@ package import NodeRuntime
 
 extension RunningNode {
   /// This node, for any act.
-  package var acting: any LeaveAccess & RecoveryAccess & RoleAccess & RolloutAccess {
+  package var acting:
+    any InvitationAccess & LeaveAccess & RecoveryAccess & RoleAccess & RolloutAccess
+  {
     ActingAgent(self)
   }
 }

@@ -6,7 +6,8 @@ import Membership
 /// 1. It ends wholly done or wholly undone, and reports success only if it is done.
 /// 2. The same command again finishes it.
 /// 3. A call that keeps failing lets it succeed only if the call is listed as dispensable.
-/// 4. Its error says what to type.
+/// 4. Its error says what to type: the same command, or commands and flags that muster has. Where
+///    only another command goes on, it names that one.
 ///
 /// The laws know nothing of the command. They compare with what an undisturbed run leaves.
 struct ActLaws: Sendable, CustomStringConvertible {
@@ -19,7 +20,8 @@ struct ActLaws: Sendable, CustomStringConvertible {
   var dispensable: [String] = []
   /// Returns whether the command has stopped at a place from which `advised` goes on.
   var isHalfway: @Sendable (FakeAgents) -> Bool = { _ in false }
-  /// What its error tells the operator to type there.
+  /// The command that its error has to name there, and what that command does.
+  var advisedCommand: String?
   var advised: @Sendable (FakeAgents) async throws -> Void = { _ in }
   /// Checks the result beyond what the picture of the site shows.
   var isSafe: @Sendable (FakeAgents) -> Bool = { _ in true }
@@ -78,9 +80,9 @@ struct ActLaws: Sendable, CustomStringConvertible {
     }
 
     var violations: [String] = []
-    let text = error.error.lowercased()
-    if !["muster ", "repeat the command", "again", "--force"].contains(where: text.contains) {
-      violations.append("does not say what to type: \(error)")
+    let needed = isHalfway(left.agents) ? advisedCommand : nil
+    if let fault = Advice(in: error.error).fault(needing: needed) {
+      violations.append("\(fault): \(error)")
     }
     try await left.agents.settle()
     if left.agents.picture != left.before, !isDone(left.agents, goal), !isHalfway(left.agents) {

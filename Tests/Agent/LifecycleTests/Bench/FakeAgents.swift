@@ -73,8 +73,7 @@ final class FakeAgents: Sendable {
 
   /// Returns what `muster add-node` prints on a server.
   func connectionString(at server: FakeNode) -> String {
-    let check = String(repeating: "0123456789abcdef", count: 2)
-    return "\(server.settings.clusterAddress)/\(invite(to: server.log))/\(check)"
+    "\(server.settings.clusterAddress)/\(invite(to: server.log))/\(server.certificateCheck)"
   }
 
   /// Has every machine do what its log says, as agents do by themselves.

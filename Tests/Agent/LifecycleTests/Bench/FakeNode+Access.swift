@@ -13,6 +13,10 @@ import Schema
 
 @testable import Lifecycle
 
+extension FakeNode: InvitationAccess {
+  var certificateCheck: String { String(repeating: "0123456789abcdef", count: 2) }
+}
+
 extension FakeNode: JoinAccess {
   var ownHosts: [Host] { [settings.address] }
   var runsComponents: Bool { true }

@@ -30,6 +30,7 @@ final class FakeNode: ActingNode, IntentStore {
   let state: Shared<State>
   let changes = ChangeLock(raising: VersionSignal())
   let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+  let invitationDrafts = Shared(InvitationDrafts())
   let isStopping = false
   let reportedDeparture: NodeFile.DepartureRecord? = nil
 
@@ -112,6 +113,7 @@ final class FakeNode: ActingNode, IntentStore {
       return "\(member.name) \(role.rawValue)"
     }
     var facts = ["\(name) is a \(state.file.role) among \(members.sorted())"]
+    facts += cluster.tokens.filter { $0.actor == "root" }.map { _ in "has an invitation of root" }
     if cluster.recovery != nil { facts.append("was recovered") }
     facts += cluster.setup[FakeNode.flag].map { ["flag \($0)"] } ?? []
     facts += state.intents.keys.map { "has \($0.noun) pending" }.sorted()

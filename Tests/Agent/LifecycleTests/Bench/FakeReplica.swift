@@ -1,4 +1,5 @@
 import AgentAPI
+import Basics
 import Membership
 import NodeFiles
 import Platform
@@ -15,6 +16,7 @@ struct FakeReplica: ReplicaAccess {
   var isRunning: Bool { node.log === log && node.file.role == .controlPlane }
   var leader: NodeID? { log.hasQuorum ? log.cluster.leader : nil }
   var appliedIndex: UInt64 { log.cluster.lastIndex }
+  var time: Timestamp { max(node.calls.wall, log.cluster.lastTime) }
 
   var memberDirectory: MemberDirectory {
     MemberDirectory(cluster: log.cluster.id).updated(with: log.cluster)

@@ -1,0 +1,64 @@
+package import AgentAPI
+import Basics
+package import Membership
+import NodeFiles
+import NodeOptions
+import PlainText
+import Platform
+import Schema
+
+/// The steps of `muster add-node`.
+///
+/// The secrets are drawn here, and the log gets only their digests. While the outcome is unknown, a
+/// request with the same command id gets the same secrets.
+package struct InvitationOperation: Sendable {
+  private let node: any InvitationAccess
+
+  package init(_ node: any InvitationAccess) { self.node = node }
+
+  /// Issues an invitation.
+  package func invite(_ request: InvitationRequest, actor: String, timeout: Duration) async throws
+    -> Invitation
+  {
+    let replica = try node.replica(to: "invite nodes")
+    guard let id = CommandID(request.command) else { throw Failure.missingCommandID }
+    let draw = InvitationRules.Draw(
+      id: TokenID(Random.number()), secrets: (hex(Random.bytes(16)), hex(Random.bytes(16))))
+    let new = try InvitationRules.draft(for: request, from: draw, at: replica.time)
+    let draft = node.invitationDrafts.withLock { $0.keep(new, for: id) }
+
+    let outcome = await replica.submit(
+      Request(id: id, command: .issueToken(draft.token), actor: actor, origin: node.file.nodeID),
+      timeout: timeout)
+    if outcome.isDecided { node.invitationDrafts.withLock { $0.forget(id) } }
+    let index = try outcome.appended().last
+    // A machine may present the secret to this node at once.
+    await replica.waitForEvent(after: index - 1, timeout: .seconds(1))
+
+    let addresses = [node.settings.clusterAddress] + node.settings.extraClusterAddresses
+    return Invitation(
+      id: draft.token.id.description, index: index, token: draft.serverSecret,
+      workerToken: draft.workerSecret, check: node.certificateCheck,
+      addresses: addresses.map(\.description), uses: request.uses,
+      expires: draft.token.expires?.rfc3339)
+  }
+
+  /// Returns a connection string that admits one node in that role.
+  package func connectionString(for role: NodeRole, lifetime: Duration, actor: String) async throws
+    -> String
+  {
+    let request = InvitationRequest(
+      command: CommandID.generate().description, uses: 1, ttlSeconds: lifetime.wholeSeconds,
+      role: role.name, token: nil)
+    let invitation = try await invite(request, actor: actor, timeout: .seconds(10))
+    let token = invitation.token ?? invitation.workerToken ?? ""
+    return "\(node.settings.clusterAddress)/\(token)/\(invitation.check)"
+  }
+
+  /// Returns the answer of an `InvitationProof` for an invitation that still admits nodes.
+  package func proof(_ id: String) async throws -> String {
+    let cluster = try await node.replica(to: "invite nodes").cluster()
+    return try InvitationRules.proof(id, in: cluster, at: node.clock.wall)
+      .answer(check: node.certificateCheck)
+  }
+}
