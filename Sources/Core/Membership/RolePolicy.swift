@@ -68,7 +68,9 @@ package enum RolePolicy {
     _ cluster: Cluster, leader: NodeID, to successor: NodeID, observation: Observation
   ) -> Bool {
     guard cluster.node(successor)?.maintenance == nil else { return false }
-    if cluster.node(leader)?.maintenance != nil { return observation[successor].acknowledgesWrites }
+    if cluster.node(leader)?.maintenance != nil {
+      return observation[successor] <= max(.slow, observation[leader])
+    }
     guard observation[successor] == .fit else { return false }
     let plan = Plan(cluster, leader: leader, observation: observation, without: nil)
     return plan.staysUnfit(leader) || plan.returningLender(leader) != nil

@@ -19,6 +19,8 @@ struct Candidacy: Sendable {
   let participants: [PeerID]?
   /// Nil until the candidate's own vote is durable.
   private var lastRound: UInt64?
+  /// Until when voters that are as slow as the candidate may still be storing their votes.
+  private(set) var votesDue: UInt64 = 0
   /// The newest round for which each peer granted its vote.
   private var grants: [PeerID: UInt64] = [:]
 
@@ -45,7 +47,11 @@ struct Candidacy: Sendable {
     return request
   }
 
-  mutating func recordOwnVote(at now: UInt64) { lastRound = round(at: now) + Self.askedRounds }
+  mutating func recordOwnVote(at now: UInt64) {
+    lastRound = round(at: now) + Self.askedRounds
+    let wait = min((now - start) / 2 * 3, Self.askedRounds * roundLength / 3 * 2)
+    votesDue = now.addingSaturated(wait)
+  }
 
   /// Records a peer's vote. A response without a round belongs to the first request.
   mutating func recordVote(of peer: PeerID, round: UInt64?) {
@@ -65,9 +71,12 @@ struct Candidacy: Sendable {
 }
 
 extension Machine {
-  /// Whether this node waits for its disk to store its term or vote. Meanwhile it helps no later
-  /// election, which would void the current one before the vote has left.
+  /// Whether this node waits for its disk to store its term or vote.
   var isStoringVote: Bool { options.toleratesSlowDisks && storedVote != (term, vote) }
+
+  /// Whether votes of this term are still on their way to a disk, here or probably at a voter.
+  /// Meanwhile this node does not help the next election, which would void them.
+  var awaitsVotes: Bool { isStoringVote || now.monotonic < candidacy?.votesDue ?? 0 }
 
   /// Records the term and vote of a durable append job.
   mutating func noteStoredVote(of ack: AppendAck) {

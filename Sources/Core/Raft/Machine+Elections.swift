@@ -8,7 +8,7 @@ extension Machine {
   mutating func seekLeadership(isTransfer: Bool = false) {
     guard !roleState.isLeader, mayCampaign, verifyConfigurationIsCurrent(), term < Message.limit - 1
     else { return }
-    guard isTransfer || !isStoringVote else { return leader = nil }
+    guard isTransfer || !awaitsVotes else { return leader = nil }
     open(VoteTally(isPreVote: options.preVote && !isTransfer), isTransfer: isTransfer)
   }
 

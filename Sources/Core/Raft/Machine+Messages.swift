@@ -58,7 +58,7 @@ extension Machine {
 
     case .vote(let request) where message.term > term && !request.isTransfer && trustsLeader:
       break  // A removed or isolated node must not depose a working leader (dissertation §4.2.3).
-    case .vote(let request) where request.isPreVote && message.term > term && isStoringVote:
+    case .vote(let request) where request.isPreVote && message.term == term + 1 && awaitsVotes:
       break  // The election of this term gets its chance first.
     case .vote(let request) where request.isPreVote && message.term < term:
       outbox.post(.voteResponse(.init(isPreVote: true, rejected: true)), to: peer, term: term)

@@ -54,7 +54,7 @@ extension Machine {
       self.campaignSchedule = nextSchedule(after: schedule)
     } else if now.monotonic >= timeoutEnd {
       // A majority granted the pre-vote, so it is alive, but its votes are late.
-      if role == .candidate, !isStoringVote { noteSilence(since: electionTimerStart) }
+      if role == .candidate, !awaitsVotes { noteSilence(since: electionTimerStart) }
       restartElectionTimer()
     } else {
       return

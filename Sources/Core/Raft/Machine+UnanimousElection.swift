@@ -24,7 +24,7 @@ extension Machine {
   ///     still be a majority.
   ///   - others: Members that this log may not know yet. They must agree as well.
   mutating func campaignUnanimously(missing: [PeerID], others: [PeerID]) {
-    guard !hasLeaderContact, !isStoringVote, !log.awaitsSnapshot, configuration.contains(id),
+    guard !hasLeaderContact, !awaitsVotes, !log.awaitsSnapshot, configuration.contains(id),
       term < Message.limit / 2, verifyConfigurationIsCurrent()
     else { return }
     restartElectionTimer()

@@ -26,7 +26,7 @@ extension PromiseTrial {
     let command = begin(act, of: member, by: asked, &preview)
     preview.settle()
     let number = command.map {
-      world.ask($0, at: act == .leave ? member.id : asked.id, maxAttempts: 20)
+      world.ask($0, at: act == .leave ? member.id : asked.id, maxAttempts: 200)
     }
     if act == .maintenance { testSwitchOff(of: member, askedOn: asked, &preview) }
     world.run(for: 60 * second + 20 * phase.longestSync) { world in

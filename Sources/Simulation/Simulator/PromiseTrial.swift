@@ -20,7 +20,7 @@ struct PromiseTrial {
     let start = world.truth.lastIndex
     let fitness = Dictionary(uniqueKeysWithValues: phase.members.map { ($0.id, isFit($0)) })
     if phase.longestSync > 0, objects.dice.chance(percent: 50) { testElection() }
-    if objects.dice.chance(percent: 70) { testStatus(restarts: true) }
+    testStatus(restarts: true)
     testAct()
     testStatus(restarts: false)
     testPromotions(after: start, fitness)
@@ -117,7 +117,8 @@ struct PromiseTrial {
 
   // MARK: Elections
 
-  /// Restarts the leader or all members, and requires that the cluster serves again.
+  /// Restarts the leader or all members. Requires that the cluster serves again, and that its
+  /// leaders then stay.
   private func testElection() {
     guard world.violation == nil, let leader = world.leader else { return }
     objects.count("promises: elections on slow disks")
@@ -131,6 +132,17 @@ struct PromiseTrial {
       fail(.election, "nothing is served after a restart of \(restarted.map(\.name))")
     }
     waitUntilStill()
+    let before = terms
+    world.run(for: 25 * second)
+    if terms != before {
+      fail(.election, "the terms \(before) have become \(terms) without a fault")
+    }
+  }
+
+  /// The newest terms of the membership and of the datastore.
+  private var terms: [Term] {
+    let datastore = phase.members.compactMap { objects.nodes[$0.index].replica?.raft.term }
+    return [world.truth.term, datastore.max() ?? 0]
   }
 
   // MARK: The status

@@ -36,7 +36,7 @@ package enum Invariant: String, Sendable, CaseIterable {
   case objects = "no acknowledged write is lost, and all members serve the same objects"
   case availability = "if the status says that a node may be lost, both groups can do without it"
   case tolerance = "once faults stand still, the nodes that the status can lose may be killed"
-  case election = "however slow the disks are, a leader is elected after a restart"
+  case election = "however slow the disks are, a restart ends in leaders that stay"
   case fitVoters = "a vote belongs to a fit member, and none moves if all are slow"
   case preview = "an act has the result that its preview showed"
   case switchOff = "a node that may be switched off is not needed for a write"

@@ -196,7 +196,7 @@ extension Program {
           let outcome = try await leader.run(arguments)
           #expect(outcome.code == 3, "\(outcome)")
           #expect(outcome.err.contains("holds the last vote that counts"), "\(outcome)")
-          #expect(outcome.err.contains("\(others[1].name) is not ready"), "\(outcome)")
+          #expect(outcome.err.contains("can take it: \(others[1].name) "), "\(outcome)")
         }
         try await others[1].start()
         try await eventually("the leader knows that the other is ready, and can leave") {

@@ -48,11 +48,14 @@ extension ProgramInTrouble {
       }
     }
 
-    @Test("Of two servers, the standby takes writes while the voter is in maintenance")
+    @Test("Of two servers, the standby takes writes while the voter is in maintenance or off")
     func twoServers() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(2)
         try await nodes[1].putObject("/before", "1")
+        try await eventually("the dry run knows that n2 can take the vote") {
+          try await nodes[0].run("maintenance", "enter", "n1", "--dry-run").code == 0
+        }
         let entered = try await nodes[0].succeed("maintenance", "enter", "n1", "--timeout", "2m")
         #expect(entered.contains("n1 may be switched off: n2 votes in its place"), "\(entered)")
         nodes[0].kill()
@@ -64,6 +67,15 @@ extension ProgramInTrouble {
           return role("n1", status) == "voter" && status.pending == nil
         }
         #expect(try await nodes[0].objects().objects.count == 2)
+
+        try await eventually("n2 is fit") {
+          try await nodes[0].run("what-if", "reboot", "n1").code == 0
+        }
+        #expect(try await nodes[0].stop() == 0)
+        try await nodes[1].putObject("/afterwards", "3")
+        // Now n2 has the only vote, and no standby to lend it to.
+        let needed = try await nodes[1].run("maintenance", "enter", "n2")
+        #expect(needed.code == 3 && needed.out.contains("do not switch off n2: "), "\(needed)")
       }
     }
 

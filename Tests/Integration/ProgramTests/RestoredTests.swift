@@ -72,7 +72,8 @@ extension ProgramInTrouble {
         #expect(removal.out.contains("n1 may have the only copy"), "\(removal)")
         #expect(!removal.out.contains("nothing can be decided"), "\(removal)")
         // It is hardest on the leader, which hands over whenever else it stops.
-        try await nodes[2].succeed("maintenance", "enter", "n2", "--timeout", "2m")
+        let entered = try await nodes[2].run("maintenance", "enter", "n2", "--timeout", "2m")
+        #expect(entered.code == 3 && entered.out.contains("do not switch off n2"), "\(entered)")
         try await eventually("n3 leads") { try await nodes[2].status().leader == "n3" }
         try await nodes[2].succeed("recover", "--accept-loss", "--yes")
         try await nodes[1].putObject("/after", "2")

@@ -33,6 +33,23 @@ extension DatastoreReplica {
     }.max { $0.match < $1.match }?.id
   }
 
+  /// Passes a tick to Raft, and renews a transfer of leadership that times out while its target is
+  /// probably writing. On a slow disk, the target needs seconds to catch up and to store its vote.
+  /// If writes went on meanwhile, it would depose this leader and still lose the election.
+  mutating func tickRaft() {
+    let target = raft.transferTarget
+    stepRaft(.tick)
+    guard let target else { return transferRenewals = 0 }
+    guard raft.transferTarget == nil, transferRenewals < 5,
+      let progress = raft.progress(of: target),
+      peers.connected.contains(target), !peers.unfitDisks.contains(target),
+      // A target that has all entries campaigns, and answers only once its vote is stored.
+      progress.match == raft.lastIndex || now < progress.contactTime + electionTimeout
+    else { return }
+    transferRenewals += 1
+    stepRaft(.transferLeader(to: target))
+  }
+
   mutating func handOver() {
     if let target = successor() { stepRaft(.transferLeader(to: target)) }
   }

@@ -117,6 +117,8 @@ package struct DatastoreReplica: Sendable {
   var hadLeader = false
   var preferredLeader: PeerID?
   var nextHandOver: Instant = .zero
+  /// How often the current transfer of leadership has been renewed.
+  var transferRenewals = 0
   var isDiskFull = false
   var appendWatch = AppendWatch()
   var abstention = DatastoreAbstention()
@@ -202,7 +204,7 @@ package struct DatastoreReplica: Sendable {
     guard haltReason == nil else { return }
     now = max(now, time)
     switch input {
-    case .tick: if peers.waitEnd == nil { stepRaft(.tick) }
+    case .tick: if peers.waitEnd == nil { tickRaft() }
     case .message(let message):
       noteAbstention(of: message)
       guard admits(message), !mustIgnore(message), !repeatsProbe(message) else { return }
