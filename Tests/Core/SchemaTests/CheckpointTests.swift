@@ -44,20 +44,7 @@ struct CheckpointTests {
           record: other, joined: time, joinIndex: 3, state: .left(index: 8, time: time),
           endpointIndex: 3),
       ],
-      departed: [
-        DepartedNode(
-          node: NodeID(3), name: "ü", key: Samples.digest(0x60), how: .removed(forced: true),
-          index: 7, time: time, actor: "root@n1", reason: ""),
-        DepartedNode(
-          node: NodeID(4), name: "n4", key: Samples.digest(0x70), how: .clusterSuperseded,
-          index: 9, time: time, actor: "root@m1", reason: "all lost"),
-        DepartedNode(
-          node: NodeID(5), name: "n5", key: Samples.digest(0x80), how: .replaced(by: NodeID(6)),
-          index: 10, time: time, actor: "token 1f0c", reason: ""),
-        DepartedNode(
-          node: NodeID(7), name: "n7", key: Samples.digest(0x90), how: .lostInRecovery,
-          index: 11, time: time, actor: "root@n1", reason: "fire"),
-      ],
+      departed: departed(at: time),
       tokens: [
         Token(
           issued: issued, index: 2, time: time, actor: "a",
@@ -84,6 +71,23 @@ struct CheckpointTests {
         restoring: [
           .init(command: Samples.command, fingerprint: .max, first: 2, latest: 3, time: time)
         ], forgottenUntil: time))
+  }
+
+  private func departed(at time: Timestamp) -> [DepartedNode] {
+    [
+      DepartedNode(
+        node: NodeID(3), name: "ü", key: Samples.digest(0x60), how: .removed(forced: true),
+        index: 7, time: time, actor: "root@n1", reason: ""),
+      DepartedNode(
+        node: NodeID(4), name: "n4", key: Samples.digest(0x70), how: .clusterSuperseded,
+        index: 9, time: time, actor: "root@m1", reason: "all lost"),
+      DepartedNode(
+        node: NodeID(5), name: "n5", key: Samples.digest(0x80), how: .replaced(by: NodeID(6)),
+        index: 10, time: time, actor: "token 1f0c", reason: ""),
+      DepartedNode(
+        node: NodeID(7), name: "n7", key: Samples.digest(0x90), how: .lostInRecovery,
+        index: 11, time: time, actor: "root@n1", reason: "fire"),
+    ]
   }
 
   private var fullSetup: KubernetesSetup {
