@@ -660,7 +660,12 @@ let laws: [Target] = [
       "NodeFiles", "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections",
       "Replication", "Reports", "WorkerProxy", "YAML",
     ]),
-  tests("Tests/Simulation/ShortSimulationTests", ["FailoverSimulator", "Membership", "Simulator"]),
+  tests(
+    "Tests/Simulation/ShortSimulationTests",
+    [
+      "Basics", "FailoverSimulator", "Membership", "Projections", "Replication", "Scenarios",
+      "Simulator",
+    ]),
   tests("Tests/Programs/TidyTests"),
 ]
 

@@ -3,7 +3,7 @@ verdict:
   - "high-availability: yes"
   - "can lose: 1 more node (any of n1 n2 n3) · losing 2 of them stops the cluster · failure domain a holds 2 of 3 votes"
   - "what can be lost has been so since index 21 (2026-10-24T03:12:20Z), as recorded"
-  - "high availability was lost at index 19 (2026-10-24T03:12:18Z) and was back at index 21 (2026-10-24T03:12:20Z): for 2 s, as recorded"
+  - "high availability was lost at index 19 (2026-10-24T03:12:18Z) and was back at index 21 (2026-10-24T03:12:20Z): for 12 s, counted from 2026-10-24T03:12:08Z"
   - "the loss at index 19 was recorded after 10 s of silence or more: n2 was out of contact that much earlier"
   - "before index 19 high availability was never lost, as recorded"
 chain:
@@ -20,9 +20,9 @@ chain:
         name: "n1"
         node: "0000000000000001"
         role: "control-plane"
-        version: "0.1.0"
+        version: "0.7.0"
       effect: "cluster 0000000000000007 with n1 10.0.0.1:25000 · voters 0 → 1, can lose 0"
-      hash: "c227cc28851700dce3ddbb4d4421c38cf54dac74d513a2fede1736e2142d36e1"
+      hash: "a2470841f13f5fca09c86e1f6cb3c60e2112098b650487618262264dc8aba94f"
       index: 1
       term: 1
       time: "2026-10-24T03:12:00Z"
@@ -41,9 +41,9 @@ chain:
         node: "0000000000000003"
         role: "control-plane"
         token: "0000000003"
-        version: "0.1.0"
+        version: "0.7.0"
       effect: "n3 control-plane 10.0.0.3:25000 by token 0000000003 (0 uses left)"
-      hash: "17bcfdfe4caa3007cc6d9ca37601ad3f1150e91903cb634048e7bde61996031f"
+      hash: "5d151a4be622eb14aca30cfa0b6da7b6a782f9aacbe49d21422e20a523a65dfd"
       index: 8
       term: 2
       time: "2026-10-24T03:12:07Z"
@@ -61,7 +61,7 @@ chain:
         cause: "shortage"
         joint: true
       effect: "n2 voter, n3 voter (shortage) · voters 1 → 3, can lose 0"
-      hash: "aa84845244222b743bfc83d4cba5b49224f1c98dc615336dae358d8bd187dd3e"
+      hash: "ec29f79be999776cf2e680dc51349189644640c2dce69c6c8dea09d9acfa19d7"
       index: 11
       term: 2
       time: "2026-10-24T03:12:10Z"
@@ -73,7 +73,7 @@ chain:
       data:
         node: "0000000000000002"
       effect: "n2 is out of contact · can lose 1 → 0"
-      hash: "786a81e4bd4406d791415c0ee388083d563c0232c6720677863f6b4fd88479b2"
+      hash: "6b7ed38006187cf83c9da4587dc10213c721c4d3cc125d081f3909105e5e56e0"
       index: 19
       term: 2
       time: "2026-10-24T03:12:18Z"
@@ -91,7 +91,7 @@ chain:
         cause: "replaced"
         joint: true
       effect: "n2 standby, n4 voter (replaced)"
-      hash: "f831a1bb9e7784512e0e8495d841e2b7ec738c0bd4353a88511ee2fdbf00c2ac"
+      hash: "63ba83368e00e0051e30639daad23a948feb27c0259dbb315201a400cc7eb5c4"
       index: 20
       term: 2
       time: "2026-10-24T03:12:19Z"
@@ -102,7 +102,7 @@ chain:
       commandId: "01a16be51a3800000000000000000012"
       data: {}
       effect: "the new voters decide alone · can lose 0 → 1"
-      hash: "904e2f79f4001cbc36ed377e52707c3ac9bebbf4dcf2f8357cbd0c315dc4b94e"
+      hash: "fe1dc1a1e7868eee638c307201a4cb29b7ef21c1df2869d89e026b4d47c483b2"
       index: 21
       term: 2
       time: "2026-10-24T03:12:20Z"
@@ -114,7 +114,7 @@ chain:
       data:
         node: "0000000000000002"
       effect: "n2 is back"
-      hash: "b650bb2aee7499cd0bf85c0958eb5ed18d42c618c26e253773fc732703ab0d93"
+      hash: "2f71485a2f4d8d78186628f85001d8bf8954c3ad820394ad2137e411ebdcc4f2"
       index: 22
       term: 2
       time: "2026-10-24T03:12:21Z"
@@ -132,7 +132,7 @@ chain:
         cause: "spread"
         joint: true
       effect: "n2 voter, n4 standby (spread)"
-      hash: "2c9c7745375d487bac773147768170e36b75bbc8eb2603f9b318e611728d898b"
+      hash: "5eac95219ef2160739a0f537071dd0af38f717247788d0a94f1de155c0318795"
       index: 23
       term: 2
       time: "2026-10-24T03:12:22Z"

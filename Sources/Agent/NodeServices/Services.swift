@@ -136,7 +136,22 @@ package struct Services: Sendable {
           return await node.report(agent.settings, isReady: nil, timeout: .seconds(30))
         }, pause: { .milliseconds(100) }, refusal: "this node's addresses were not recorded",
         clock: clock, logger: logger),
+      troubleReporter(node),
     ] + loops(keepers(of: node), for: .controlPlane(node))
+  }
+
+  private func troubleReporter(_ node: ControlPlane) -> TroubleReporter {
+    TroubleReporter(
+      alerts: {
+        guard node.appliedState.leader == node.context.file.nodeID else { return [] }
+        let datastore = await DatastoreQueries(agent).datastoreCondition(node, asksPeers: false)
+        // Machines that are left over from a preceding cluster are no fault.
+        return datastore.refusals + agent.board.alerts.filter { $0.kind != Alert.predecessor }
+      },
+      report: { node.driver.post(.alerts($0)) },
+      lostContact: { await node.driver.withReplica(\.lostContact) },
+      store: { try await ContactFile.store($0, in: node.context.directory) }, clock: clock,
+      logger: logger)
   }
 
   private func reloadComponents() async {

@@ -36,11 +36,18 @@ package struct Observation: Hashable, Sendable {
   }
 
   /// Creates the observation that the log alone supports. It leaves out the workers.
-  package init(recorded cluster: Cluster) {
+  /// - Parameter troubles: What counts as wrong; nil for the open troubles.
+  package init(recorded cluster: Cluster, troubles: [Trouble]? = nil) {
     self.init(fitness: [:])
     for member in cluster.controlPlane where !member.isSuspected {
       fitness[member.id] = member.replicaLostSince == nil ? .fit : .abstaining
       alive.insert(member.id)
+    }
+    for trouble in troubles ?? cluster.troubles.open.map(\.trouble) {
+      guard let node = trouble.node, let recorded = trouble.fitness, let other = fitness[node]
+      else { continue }
+      fitness[node] = max(other, recorded)
+      if recorded == .silent { alive.remove(node) }
     }
   }
 

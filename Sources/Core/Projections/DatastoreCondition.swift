@@ -98,6 +98,13 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     return leader.map { "\($0) leads" } ?? "none yet"
   }
 
+  /// The reasons for which a datastore with a fit majority takes no writes.
+  package var refusals: [Alert] {
+    problems.filter { $0.isOne(of: .full, .refusesClients) }.map {
+      Alert(ConditionID(kind: Alert.datastore), text: $0.text, fix: $0.fix ?? "muster status")
+    }
+  }
+
   /// The lasting problems as alerts, which is how programs of release 0.2.0 read them.
   package var alerts: [Alert] {
     problems.filter { $0.level != .pending }.map {

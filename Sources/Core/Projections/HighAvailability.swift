@@ -39,10 +39,14 @@ package struct HighAvailability: Hashable, Sendable {
   }
 
   package let verdict: Verdict
-  package var isHighlyAvailable: Bool { verdict.isHighlyAvailable }
+  /// Why a moment of the past may have been worse than the verdict. It promises nothing then.
+  package internal(set) var doubt: String?
+  package var isHighlyAvailable: Bool { verdict.isHighlyAvailable && doubt == nil }
+  /// `yes`, `no` or, only for the past, `unknown`.
+  package var answer: String { verdict.isHighlyAvailable ? doubt == nil ? "yes" : "unknown" : "no" }
   /// How many more nodes, whichever they are, may fail without stopping the cluster.
-  package var canLose: Int { verdict.canLose }
-  package var quorumHeld: Bool { verdict.quorumHeld }
+  package var canLose: Int { doubt == nil ? verdict.canLose : 0 }
+  package var quorumHeld: Bool { verdict.quorumHeld && doubt == nil }
   package var recorded: Assessment
   package var observed: Observed?
   /// The voters whose loss alone would stop the cluster.
@@ -98,9 +102,12 @@ package struct HighAvailability: Hashable, Sendable {
 
 extension HighAvailability {
   /// Returns what the log alone supports, without the texts: cheaper for many states.
-  package static func recorded(_ cluster: Cluster) -> (verdict: Assessment, critical: [String]) {
+  /// - Parameter observation: What the log supports, if later events have added to that.
+  package static func recorded(_ cluster: Cluster, _ observation: Observation? = nil) -> (
+    verdict: Assessment, critical: [String]
+  ) {
     let summary = VoterSummary(cluster)
-    let counted = Verdict(cluster, Observation(recorded: cluster)).counted
+    let counted = Verdict(cluster, observation ?? Observation(recorded: cluster)).counted
     return (summary.assessment(counted), summary.names(counted.critical))
   }
 }

@@ -4,19 +4,6 @@ package import Membership
 /// Everything that a `StatusReport` is built from. The agent gathers the facts of the present, and
 /// the history those of a past moment.
 package struct StatusFacts: Sendable {
-  /// What became known about a past moment only afterwards.
-  package struct LaterFindings: Sendable {
-    /// The nodes that were already out of contact.
-    package var problems: [NodeProblem]
-    /// Whether the node that answers was in contact with a leader.
-    package var hasLeader: Bool
-
-    package init(problems: [NodeProblem], hasLeader: Bool) {
-      self.problems = problems
-      self.hasLeader = hasLeader
-    }
-  }
-
   // MARK: From the log
 
   package var cluster: Cluster
@@ -27,8 +14,8 @@ package struct StatusFacts: Sendable {
   package var suspicions: [NodeID: Suspicion] = [:]
   /// When nodes were last promoted or demoted, as far as known.
   package var roleChanges: [NodeID: Timestamp] = [:]
-  /// Nil for the present, and if nothing was found.
-  package var laterFindings: LaterFindings?
+  /// What held at the moment in question; nil for the present.
+  package var past: PastAvailability?
 
   // MARK: From running nodes
 

@@ -11,7 +11,7 @@ extension StatusReport {
   /// The first lines. A replayed state cannot tell whether the program was running.
   private var headline: String {
     (basis == .replayed ? "" : "muster is running\n")
-      + "high-availability: \(highAvailability.isHighlyAvailable ? "yes" : "no")\n"
+      + "high-availability: \(highAvailability.answer)\n"
   }
 
   /// The first two lines.
@@ -33,7 +33,8 @@ extension StatusReport {
     let condition = datastoreCondition ?? DatastoreCondition()
     for failure in condition.failures { text += screen.marked(failure.text, .failed) + "\n" }
     let mark: ScreenMark =
-      !highAvailability.quorumHeld ? .failed : highAvailability.canLose > 0 ? .good : .warning
+      !highAvailability.verdict.quorumHeld
+      ? .failed : highAvailability.canLose > 0 ? .good : .warning
     text += screen.marked(highAvailability.sentence, mark) + "\n"
     if let reason = stalledElection { text += "  \(reason)\n" }
     for remark in condition.remarks { text += screen.marked(remark.text, .warning) + "\n" }

@@ -75,12 +75,16 @@ package struct StatusReport: Hashable, Sendable {
   package init(_ facts: StatusFacts) {
     let state = facts.cluster
     let health = facts.observedHealth?.including(facts.datastore, in: state)
-    highAvailability = Self.availability(facts, health)
+    highAvailability =
+      facts.past.map { HighAvailability(state, past: $0) }
+      ?? HighAvailability(state, observedHealth: health)
     datastore = DatastoreNodes(state)
     kubernetes = Self.kubernetes(facts, health)
     cluster = state.id
     incarnation = state.incarnation
-    leader = health?.hasLeader == false ? nil : state.leader.map { state.name(of: $0) }
+    leader =
+      health?.hasLeader == false || facts.past?.gap?.isOutage == true
+      ? nil : state.leader.map { state.name(of: $0) }
     term = state.term
     index = state.lastIndex
     time = state.lastTime
@@ -89,7 +93,7 @@ package struct StatusReport: Hashable, Sendable {
     pending = Self.pendingChange(in: state)
     problems =
       NodeProblem.all(state, now: facts.now, observedHealth: health, suspicions: facts.suspicions)
-      + facts.reportedProblems + (facts.laterFindings?.problems ?? [])
+      + facts.reportedProblems + (facts.past?.troubles.map(NodeProblem.init) ?? [])
     stalledElection = health?.stalledElection?.sentence(in: state)
     alerts = facts.alerts
     datastoreCondition = facts.datastore
@@ -107,6 +111,7 @@ package struct StatusReport: Hashable, Sendable {
     if health != nil {
       nodes.markStarting(in: state, now: facts.now, roleChanges: facts.roleChanges)
     }
+    if let past = facts.past { nodes.mark(past) }
     outage = Self.outage(facts, highAvailability, nodes)
     next = Self.nextStep(facts, health, highAvailability, nodes)
     if let worker = facts.askingWorker { nodes.markCaller(worker) }
@@ -115,25 +120,6 @@ package struct StatusReport: Hashable, Sendable {
   /// Builds the report of a state and an observation, without further facts.
   package init(_ state: Cluster, now: Timestamp, observedHealth: ObservedHealth?, basis: Basis) {
     self.init(StatusFacts(state, now: now, observedHealth: observedHealth, basis: basis))
-  }
-
-  private static func availability(_ facts: StatusFacts, _ health: ObservedHealth?)
-    -> HighAvailability
-  {
-    let state = facts.cluster
-    guard let findings = facts.laterFindings, let leader = state.leader else {
-      return HighAvailability(state, observedHealth: health)
-    }
-    let unreachable = Set(findings.problems.map(\.name))
-    let silent = state.controlPlane.filter {
-      unreachable.contains($0.name) || !findings.hasLeader && $0.id != leader
-    }
-    var observation = Observation(recorded: state).without(silent.map(\.id))
-    observation.hasLeader = findings.hasLeader
-    var availability = HighAvailability(
-      state, observedHealth: ObservedHealth(observer: leader, observation: observation))
-    availability.observed = nil
-    return availability
   }
 
   private static func kubernetes(_ facts: StatusFacts, _ health: ObservedHealth?) -> Kubernetes {

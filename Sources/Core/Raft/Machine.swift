@@ -31,7 +31,8 @@ public struct Machine: Sendable {
   /// This node's id.
   public let id: PeerID
   let options: Options
-  let payload: @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8]
+  /// A host in this package may replace it, to say why it campaigns.
+  package var payload: @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8]
 
   var log: LogView
   /// The current term.

@@ -18,6 +18,7 @@ extension Replica {
           "entry \(entry.index): its event \(event.envelope.event.type.name) and its "
             + "configuration change do not agree")
       }
+      noteAbsence(before: event)
       if let problem = cluster.evolve(event) {
         return halt("entry \(entry.index) does not fit the state before it: \(problem)")
       }

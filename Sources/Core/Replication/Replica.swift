@@ -32,6 +32,8 @@ package struct Replica: Sendable {
     /// The last index that the node had acknowledged, if its log is known to lack entries up to
     /// there; nil if the disk shows no loss.
     package var acknowledgedBeforeLoss: UInt64?
+    /// What the previous start has stored; nil if it had a leader until it was killed.
+    package var lastContact: LeaderContact?
 
     var electionTimeout: Duration { .nanoseconds(raft.electionTimeout) }
     var heartbeatInterval: Duration { .nanoseconds(raft.heartbeatInterval) }
@@ -57,6 +59,7 @@ package struct Replica: Sendable {
   var requests = PendingRequests()
   var reads = ReadBatches()
   var roleReconciler = RoleReconciler()
+  var troubleRecorder: TroubleRecorder
   var diskFull = false
   /// Events that this leader appended and has not applied yet, kept to save decoding them.
   var decided: ArraySlice<RecordedEvent> = []
@@ -103,18 +106,12 @@ package struct Replica: Sendable {
     // Late answers to an earlier start's requests must match none of these numbers.
     requests.nextForward = options.raft.seed
     let node = options.node
-    let name = options.name
+    troubleRecorder = TroubleRecorder(contact: options.lastContact, at: clock.wall)
     raft = Machine(
       options: options.raft, configuration: cluster.configuration, hardState: hardState,
       applied: cluster.lastIndex, log: log,
-      payload: { kind, term, index, time in
-        precondition(kind == .newTerm, "the core made an entry of kind \(kind) by itself")
-        return Envelope(
-          time: Timestamp(milliseconds: time.stamp), command: CommandID(high: term, low: index),
-          fingerprint: 0, actor: name,
-          event: .leaderElected(LeaderElected(node: node))
-        ).encoded()
-      }, at: Time(monotonic: clock.monotonic.nanoseconds, stamp: clock.wall.milliseconds))
+      payload: Self.payload(of: LeaderElected(node: node), actor: options.name),
+      at: Time(monotonic: clock.monotonic.nanoseconds, stamp: clock.wall.milliseconds))
     // A node's own record is stored only while it abstains after a loss.
     if let own = records.first(where: { $0.node == node }) {
       amnesiaCheck.restore(own)
@@ -174,6 +171,7 @@ package struct Replica: Sendable {
         return
       }
       updatePeerRecord(message)
+      if case .timeoutNow = message.body { troubleRecorder.handoverRequest = now.monotonic }
       if let message = screen(message) { stepRaft(.receive(message)) }
     case .frame(let from, .forward(let id, let request)):
       // Without an origin, the peer that forwards the request counts as it.
@@ -214,6 +212,8 @@ package struct Replica: Sendable {
       roleReconciler.isCheckDue = true
     case .datastore(let progress):
       if datastores.take(progress, at: now.monotonic) { roleReconciler.isCheckDue = true }
+    case .alerts(let alerts):
+      takeAlerts(alerts)
     case .acceptLoss:
       acceptLoss()
     }
@@ -235,6 +235,7 @@ package struct Replica: Sendable {
       checkAmnesia()
       requestUnanimousElection()
       reconcileRoles()
+      recordTrouble()
       decideBatch()
       drainRaft()
       endAmnesiaAfterUnanimousElection()
@@ -252,6 +253,7 @@ package struct Replica: Sendable {
   /// Passes an input to the Raft core. A rejection is no error here, because Raft repeats its
   /// messages. Rejected messages of peers are counted.
   mutating func stepRaft(_ input: Input) {
+    if raft.role == .candidate || raft.role == .preCandidate { prepareElection() }
     do throws(Rejection) {
       try raft.step(input, at: Time(monotonic: now.monotonic.nanoseconds, stamp: stamp))
     } catch {

@@ -2,6 +2,7 @@
 
 package import Basics
 package import Membership
+package import Projections
 package import Raft
 package import Schema
 
@@ -52,6 +53,8 @@ package enum ReplicaInput: Sendable {
   case prepareToStop
   /// How far the datastore has followed the datastore roles.
   case datastore(DatastoreProgress)
+  /// All conditions that fail now. A leader records those that last.
+  case alerts([Alert])
   /// There is no leader, and an operator accepts that whatever only the missing nodes have is lost.
   /// The reachable nodes go on with the newest log among them.
   case acceptLoss

@@ -10,6 +10,7 @@ extension StatusAnswer {
     highAvailability = availability.isHighlyAvailable
     canLose = availability.canLose
     quorumHeld = availability.quorumHeld
+    unknown = availability.doubt
     summary = availability.sentence
     critical = availability.critical
     uncounted = availability.uncounted

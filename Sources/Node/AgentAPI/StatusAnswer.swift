@@ -70,6 +70,8 @@ package struct StatusAnswer: Codable, Sendable {
   package var highAvailability: Bool
   package var canLose: Int
   package var quorumHeld: Bool
+  /// Why a past moment is unknown; else left out. The three keys above then promise nothing.
+  package var unknown: String?
   package var summary: String
   package var critical: [String]
   package var uncounted: [String]

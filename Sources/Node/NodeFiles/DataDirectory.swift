@@ -62,6 +62,8 @@ package struct DataDirectory: Sendable {
   /// The key or passphrase with which backups are encrypted.
   package var backupKey: String { path + "/backup.key" }
   package var backupLedger: String { path + "/backups.json" }
+  /// Exists while a control-plane node has no leader, or is stopped.
+  package var leaderContact: String { identity + "/contact.json" }
   package var hooks: String { path + "/hooks.d" }
   package var hookLedger: String { path + "/hooks.json" }
   /// The files for joining nodes, by role.

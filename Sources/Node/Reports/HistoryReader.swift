@@ -240,11 +240,6 @@ package struct HistoryReader: Sendable {
     }
   }
 
-  /// Returns the availability according to the running agent, and its name; nil if no agent runs.
-  package func availability() async -> (isHigh: Bool, isQuorumHeld: Bool, by: String)? {
-    await status().map { ($0.highAvailability, $0.quorumHeld, $0.agentName) }
-  }
-
   /// Returns reports of the running agent for a support bundle; empty if no agent runs.
   /// - Parameter redacted: leaves out addresses, and every report that contains them.
   package func agentReports(redacted: Bool) async -> [SupportBundle.AgentAnswer] {

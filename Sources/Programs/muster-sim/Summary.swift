@@ -19,6 +19,7 @@ extension Statistics {
       faults: \(faults), corrupted frame \(corrupted)
       refusals: \(refusals)\
       \(datastore.isEmpty ? "" : "\ndatastore: " + datastore.joined(separator: ", "))
+      the past: \(knownSeconds) s compared, \(unknownSeconds) s unknown
       recovery: mean \(recovery / UInt64(max(1, seeds)) / millisecond) ms, \
       longest \(longestRecovery / millisecond) ms
       coverage: \(pairs - uncovered.count) of \(pairs) pairs of role and message\

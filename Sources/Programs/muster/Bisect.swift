@@ -3,6 +3,7 @@ import EventHistory
 import Membership
 import PlainText
 import Platform
+import Projections
 import Reports
 
 struct Bisect: AsyncParsableCommand {
@@ -48,12 +49,21 @@ struct Bisect: AsyncParsableCommand {
     let indexes = try reader.occupiedIndexes(range)
     let expectation = try expect.map { try Expectation($0) }
     try expectation?.check(reader.history)
+    let needsPast = expectation?.isAboutAvailability ?? true
+    let later = scan && needsPast ? try reader.history.laterEvidence(for: indexes) : nil
+    var doubt: String?
+    defer {
+      if let doubt { Terminal.note("at some indexes the availability is unknown: \(doubt)") }
+    }
     let found = try Bisection(
       reader.history, indexes, condition: expect ?? run ?? "", scan: scan
     ) { cluster in
-      if let expectation { return expectation.holds(cluster) ? .holds : .fails }
-      switch try Script.run(run ?? "", at: cluster.lastIndex, input: Facts(cluster).document.json)
-      {
+      var past = later.map { PastAvailability(cluster, at: cluster.lastTime, $0) }
+      if past == nil, needsPast { past = try reader.history.past(of: cluster) }
+      doubt = doubt ?? past?.doubt
+      if let expectation { return expectation.holds(cluster, past: past) ? .holds : .fails }
+      let facts = Facts(cluster, past: past).document.json
+      switch try Script.run(run ?? "", at: cluster.lastIndex, input: facts) {
       case 0: return .holds
       case 125: return .skip
       case 1...124: return .fails

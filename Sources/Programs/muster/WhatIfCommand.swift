@@ -5,6 +5,7 @@ import Components
 import EventHistory
 import Membership
 import PlainText
+import Projections
 import Reports
 
 struct WhatIfCommand: AsyncParsableCommand {
@@ -31,6 +32,17 @@ struct WhatIfCommand: AsyncParsableCommand {
     help: ArgumentHelp("The change to simulate.", valueName: "change"), completion: .changes)
   var words: [String]
 
+  private func simulate(_ change: WhatIfChange, onPast state: Cluster, _ reader: HistoryReader)
+    async throws -> WhatIf
+  {
+    let past = try await reader.past(of: state, at: moment.at)
+    let isAsRecorded = past.observation == Observation(recorded: state)
+    return try WhatIf(
+      change, on: state, observation: isAsRecorded ? nil : past.observation,
+      basis: "as recorded at index \(state.lastIndex)"
+        + (past.doubt.map { " (at best: \($0))" } ?? ""))
+  }
+
   /// Simulates the change on what the running agent observes, or on what is recorded for a chosen
   /// moment.
   func run() async throws {
@@ -43,7 +55,7 @@ struct WhatIfCommand: AsyncParsableCommand {
           change, on: state, observation: observed.observation,
           basis: "as \(observed.observer) sees it at index \(state.lastIndex)")
       } else {
-        try WhatIf(change, on: state, basis: "as recorded at index \(state.lastIndex)")
+        try await simulate(change, onPast: state, reader)
       }
     for node in finding.lostNodes where moment.at == nil {
       var claims: [String] = []

@@ -1,6 +1,7 @@
 import AgentAPI
 import ArgumentParser
 import EventHistory
+import Membership
 import NetworkPolicies
 import Platform
 import Reports
@@ -56,15 +57,13 @@ struct WhyCommand: AsyncParsableCommand {
   func run() async throws {
     if let target { return try await explainConnection(to: target) }
     let reader = try await origin.open()
-    let index = try moment.index(reader)
+    let state = try moment.state(reader)
     var why = try Why(
-      reader.history, question, at: index,
+      reader.history, question, at: state.lastIndex,
+      past: state.isFormed ? try await reader.past(of: state, at: moment.at) : nil,
       now: moment.at == nil && origin.file == nil ? reader.now : nil, option: origin.optionText)
-    if moment.at == nil, Why.isAboutAvailability(question),
-      let observed = await reader.availability()
-    {
-      why.add(
-        isHighlyAvailable: observed.isHigh, isQuorumHeld: observed.isQuorumHeld, by: observed.by)
+    if moment.at == nil {
+      why.verdict = await reader.present(concerning: question, recorded: why) + why.verdict
     }
     output.print(why.text, why.document)
   }

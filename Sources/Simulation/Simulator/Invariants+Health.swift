@@ -61,7 +61,9 @@ extension World {
     if let member = present.first(where: \.isSuspected) {
       return Violation(.contactRecovery, "\(member.name) is up, and is still suspected")
     }
-    let names = Set(present.map(\.name))
+    // A summary stays open although its node is fit.
+    let flapping = truth.troubles.open.filter(\.trouble.isSummary).map(\.trouble.node)
+    let names = Set(present.filter { !flapping.contains($0.id) }.map(\.name))
     for node in nodes where present.contains(where: { $0.id == node.id }) {
       guard let health = node.running?.replica.observedHealth else { continue }
       let available = HighAvailability(node.cluster, observedHealth: health)

@@ -295,7 +295,7 @@ struct Invariants {
       switch (kind, request?.command) {
       case (.clusterFormed, nil), (.leaderElected, nil), (.rolesSettled, nil),
         (.nodeSuspected, nil), (.nodeRecovered, nil), (.replicaLost, nil), (.replicaRefetched, nil),
-        (.maintenanceExited, nil),
+        (.maintenanceExited, nil), (.trouble, nil),
         (.rolesSettled, .leave), (.rolesSettled, .join),
         (.rolesSettled, .removeNode), (.rolesSettled, .changeRole):
         true

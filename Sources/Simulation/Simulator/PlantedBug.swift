@@ -26,4 +26,6 @@ package enum PlantedBug: String, Sendable, CaseIterable {
   case redrawsCommands
   /// The host loses requests and never answers.
   case losesRequests
+  /// A restarted node takes its start for its last contact to a leader.
+  case datesContactAtStart
 }

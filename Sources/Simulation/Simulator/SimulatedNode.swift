@@ -35,6 +35,8 @@ package final class SimulatedNode {
   var lostUpTo: UInt64?
   /// The peer records on the disk.
   var peerRecords: [PeerRecord] = []
+  /// The last contact to a leader, if it is on the disk.
+  var storedContact: LeaderContact?
   /// Whether the machine is gone for good.
   package internal(set) var isGone = false
 
@@ -135,6 +137,7 @@ package final class SimulatedNode {
     disk.install(SimulatedDisk.Image())
     diskBoot = 0
     peerRecords = []
+    storedContact = nil
     earlierDisks = []
     diskBeforeLoss = nil
     lostUpTo = nil

@@ -26,6 +26,9 @@ package struct Statistics: Sendable, Equatable {
   package var faults = [Int](repeating: 0, count: FaultKind.allCases.count)
   /// Frames that were damaged in flight.
   package var corrupted = 0
+  /// Seconds of the past that were compared with the observations, and those that were unknown.
+  package var knownSeconds = 0
+  package var unknownSeconds = 0
   /// Refusals by code.
   package var refusals: [String: Int] = [:]
   /// What happened in the datastores, by name.
@@ -86,6 +89,8 @@ package struct Statistics: Sendable, Equatable {
     unknown += other.unknown
     for kind in faults.indices { faults[kind] += other.faults[kind] }
     corrupted += other.corrupted
+    knownSeconds += other.knownSeconds
+    unknownSeconds += other.unknownSeconds
     for (code, count) in other.refusals { refusals[code, default: 0] += count }
     objects.merge(other.objects, uniquingKeysWith: +)
     for pair in coverage.indices { coverage[pair] += other.coverage[pair] }

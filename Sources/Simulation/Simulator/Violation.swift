@@ -41,6 +41,7 @@ package enum Invariant: String, Sendable, CaseIterable {
   case preview = "an act has the result that its preview showed"
   case switchOff = "a node that may be switched off is not needed for a write"
   case advice = "the printed advice ends in a write, and loses only what it names"
+  case honestPast = "the past never looks better than it was"
   case expectation = "the expectations of a scenario hold"
 }
 

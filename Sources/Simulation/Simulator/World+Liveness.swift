@@ -20,7 +20,9 @@ extension World {
       world.heal()
     }
     world.recover()
+    world.playLongOutage()
     if let phase = LastingFaultPhase(in: world) { phase.run() }
+    world.checkPast()
     world.statistics.objects = world.objects?.counts ?? [:]
     return world
   }

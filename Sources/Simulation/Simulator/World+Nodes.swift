@@ -63,6 +63,11 @@ extension World {
       boot: UInt64(node.diskBoot), nonce: node.dice.next(), format: UInt32(EventType.newestFormat))
     settings.acknowledgedBeforeLoss = node.lostUpTo
     settings.greeting = node.greeting
+    settings.lastContact = node.storedContact
+    if options.plantedBug == .datesContactAtStart {
+      let start = node.clock.clock(at: now).wall
+      settings.lastContact = LeaderContact(time: start, recordedUntil: start)
+    }
     if options.datastoreBug == .givesUpSlowElections { settings.raft.toleratesSlowDisks = false }
     options.faultInjection?.options?(&settings)
     let wholeLog = options.plantedBug == .foldsUncommitted ? node.disk.lastIndex : nil
@@ -111,6 +116,7 @@ extension World {
     }
     node.disk.crash(forgettingVote: options.plantedBug == .forgetsVote)
     objects?.crash(node.index)
+    node.storedContact = node.running?.replica.lostContact
     node.running = nil
     node.boot += 1
     node.host = SimulatedNode.HostState()
@@ -186,6 +192,7 @@ extension World {
         + "← \(inputs.map(Self.describe).joined(separator: ", "))"
     }
     try perform(effects, of: node)
+    if running.replica.isLeader { liveObservations.sample(running.replica, at: now) }
     try invariants.check(node, statistics: &statistics, in: self)
     if let violation = node.abstainerViolation { throw violation }
     try checkDeadlines(of: node, at: clock.monotonic.nanoseconds)
@@ -318,6 +325,7 @@ extension World {
     case .workerContact(let node): "contact with \(node)"
     case .campaign: "campaign"
     case .datastore(let progress): "the datastore follows the roles of \(progress.rolesIndex)"
+    case .alerts(let alerts): "\(alerts.count) alerts"
     case .handOver: "hand over"
     case .prepareToStop: "prepare to stop"
     case .acceptLoss: "accept the loss of missing nodes"

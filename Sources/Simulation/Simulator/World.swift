@@ -34,6 +34,7 @@ package final class World {
   var indexes: [NodeID: Int] = [:]
   var network = SimulatedNetwork()
   var invariants = Invariants()
+  var liveObservations = LiveObservations()
   package var workload: Workload
   /// The nodes' datastores; nil in a world without objects.
   var objects: DatastoreWorld?

@@ -199,7 +199,7 @@ private struct OriginSearch {
   private func availabilityOrigins() throws -> [String: UInt64] {
     let count = Facts.availability(state).count
     return try history.lastChanges(
-      atOrBefore: index, types: EventHistory.availabilityTypes, of: Facts.availability,
+      atOrBefore: index, types: EventHistory.availabilityTypes, of: { Facts.availability($0) },
       where: { before, after in zip(before, after).filter { $0 != $1 }.map(\.0.path) },
       until: { found, _ in found.count == count }
     ).mapValues(\.index)

@@ -1,59 +1,46 @@
 // Elections and the gaps before them. Without a leader nothing is recorded, so the election that
-// ends such a time is its only trace.
+// ends such a time, and the notes after it, are its only trace.
 
 import Basics
 import Membership
+import Projections
 
 extension EventHistory {
   /// Returns the elections among the last `searchLimit` events up to an index, newest first, and
   /// the first index searched.
-  func elections(through index: UInt64) throws -> (found: [RecordedEvent], start: UInt64) {
+  func elections(through index: UInt64, types: Set<EventType> = [.leaderElected]) throws -> (
+    found: [RecordedEvent], start: UInt64
+  ) {
     let end = min(index, head)
     let start = max(first, end > Self.searchLimit ? end - Self.searchLimit + 1 : 1)
     var found: [RecordedEvent] = []
-    try readBackwards(from: end, downTo: start, types: [.leaderElected]) { events in
+    try readBackwards(from: end, downTo: start, types: types) { events in
       found += events.reversed()
       return true
     }
     return (found, start)
   }
 
-  /// Returns the time between the last event and an election; nil below 10 s. Without a
-  /// quorum nothing is recorded, so this gap may be the only trace of an outage.
-  static func quietPeriod(from last: Timestamp, to election: Timestamp) -> Duration? {
-    let gap = election - last
-    return gap >= .seconds(10) ? gap : nil
-  }
-
-  /// Returns the last event before an election and the time between them; nil if there was
-  /// no long gap, or no leader before it.
-  func recordingGap(
-    before election: RecordedEvent
-  ) throws -> (last: RecordedEvent, time: Duration)? {
-    guard election.index > first else { return nil }
-    let last = try event(at: election.index - 1)
-    guard
-      let time = Self.quietPeriod(from: last.envelope.time, to: election.envelope.time),
-      try knowsState(at: last.index), try state(at: last.index).leader != nil
+  /// Returns the gap that an election or a recovery ends; nil if none, or if nobody led before.
+  func gap(endedBy end: RecordedEvent) throws -> LaterEvidence.Gap? {
+    guard end.index > first,
+      let gap = try laterEvidence(for: end.index...end.index).gap(endedBy: end.index),
+      try knowsState(at: end.index - 1), try state(at: end.index - 1).leader != nil
     else { return nil }
-    return (last, time)
+    return gap
   }
 
-  /// Returns the newest gap before one of the last 20 elections.
-  func lastRecordingGap(through state: Cluster) throws -> (election: RecordedEvent, words: String)?
-  {
-    for election in try elections(through: state.lastIndex).found.prefix(20) {
-      guard case .leaderElected(let elected) = election.envelope.event,
-        let (last, time) = try recordingGap(before: election)
-      else { continue }
-      return (
-        election,
-        "between \(Why.position(last.index, last.envelope.time)) and index \(election.index) "
-          + "(\(election.envelope.time.rfc3339), \(state.name(of: elected.node)) elected) nothing "
-          + "was recorded: for those \(roundedDuration(time)) there may have "
-          + "been no leader"
-      )
+  /// Returns the newest gap before one of the last 20 elections and recoveries.
+  func lastGap(through state: Cluster) throws -> LaterEvidence.Gap? {
+    let ends = try elections(through: state.lastIndex, types: [.leaderElected, .clusterRecovered])
+    for end in ends.found.prefix(20) {
+      if let gap = try gap(endedBy: end) { return gap }
     }
     return nil
   }
+}
+
+extension LaterEvidence.Gap {
+  /// What is known about it, with its length.
+  var sentence: String { "\(words), for \(isOutage ? "" : "up to ")\(roundedDuration(to - from))" }
 }

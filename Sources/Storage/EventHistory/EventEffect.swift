@@ -35,10 +35,10 @@ struct EventPhraser {
     after.node(id)?.name ?? before.node(id)?.name ?? after.name(of: id)
   }
 
+  /// All that an election of an older release says about the time before it.
   var quietPeriod: String {
-    guard before.leader != nil,
-      let gap = EventHistory.quietPeriod(from: before.lastTime, to: after.lastTime)
-    else { return "" }
+    let gap = after.lastTime - before.lastTime
+    guard before.leader != nil, gap >= .seconds(10) else { return "" }
     return " · the first event after \(Age(gap))"
   }
 

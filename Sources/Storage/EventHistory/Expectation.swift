@@ -3,6 +3,7 @@
 
 package import Membership
 import PlainText
+package import Projections
 
 /// A comparison of a fact with a value.
 package struct Expectation: Hashable, Sendable, CustomStringConvertible {
@@ -55,6 +56,9 @@ package struct Expectation: Hashable, Sendable, CustomStringConvertible {
     }
   }
 
+  /// Whether it is about a fact that later events may correct.
+  package var isAboutAvailability: Bool { path.hasPrefix("ha.") }
+
   /// Suggests conditions for a fact or value that is not a number.
   private static func suggestion(_ path: String) -> String {
     "write \(path)=VALUE or \(path)!=VALUE, or compare a number, like ha.canLose>=1"
@@ -68,8 +72,9 @@ package struct Expectation: Hashable, Sendable, CustomStringConvertible {
 
   /// Whether the condition holds. Numbers are compared as numbers. A missing fact is unequal to
   /// every value, and text is neither greater nor less than anything.
-  package func holds(_ cluster: Cluster) -> Bool {
-    let facts = Facts(cluster)
+  /// - Parameter past: what held at that index; nil for what the state alone says.
+  package func holds(_ cluster: Cluster, past: PastAvailability? = nil) -> Bool {
+    let facts = Facts(cluster, past: past)
     guard let comparison else { return facts[path] != nil || !facts.under(path).isEmpty }
     guard let fact = facts[path] else { return comparison == .unequal }
     guard let a = Int(fact), let b = Int(value) else {

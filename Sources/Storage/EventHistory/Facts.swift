@@ -4,7 +4,7 @@
 import Basics
 package import Membership
 package import PlainText
-import Projections
+package import Projections
 
 /// One fact about the cluster at some index.
 package struct Fact: Hashable, Sendable {
@@ -64,7 +64,8 @@ package struct Facts: Hashable, Sendable {
     ("tokens.*", ["roles", "usesLeft", "expires", "issuer", "admitted", "revoked"]),
   ]
 
-  package init(_ cluster: Cluster) {
+  /// - Parameter past: what held then; nil for what the state alone says.
+  package init(_ cluster: Cluster, past: PastAvailability? = nil) {
     guard cluster.isFormed else { return }
     let beginning: FactOrigin =
       cluster.incarnation == 1 ? .index(1) : .newest([.clusterFormed, .clusterImported])
@@ -76,7 +77,7 @@ package struct Facts: Hashable, Sendable {
     let election = FactOrigin.newest([.leaderElected, .clusterImported, .clusterRecovered])
     add("leader.name", cluster.leader.map { cluster.name(of: $0) } ?? "none", election)
     add("leader.term", cluster.term, election)
-    all += Self.availability(cluster)
+    all += Self.availability(cluster, past: past)
     add("nodes.count", cluster.nodes.count { $0.isActive }, .memberCount)
     add(
       "endpoints.apiservers", listOrNone(EndpointList(cluster).apiservers.map(\.description)),
@@ -148,15 +149,18 @@ package struct Facts: Hashable, Sendable {
   }
 
   /// Returns the facts about availability: the same paths in the same order for every state.
-  static func availability(_ cluster: Cluster) -> [Fact] {
-    let (available, critical) = HighAvailability.recorded(cluster)
+  static func availability(_ cluster: Cluster, past: PastAvailability? = nil) -> [Fact] {
+    func word(_ value: Bool?) -> String { value.map { $0 ? "yes" : "no" } ?? "unknown" }
+    let (available, critical) = HighAvailability.recorded(cluster, past?.observation)
+    let isKnown = past?.doubt == nil
     let facts: [(String, String)] = [
-      ("highAvailability", available.isHighlyAvailable ? "yes" : "no"),
-      ("canLose", "\(available.canLose)"),
-      ("quorumHeld", available.quorumHeld ? "yes" : "no"),
+      ("highAvailability", past?.answer ?? word(available.isHighlyAvailable)),
+      ("canLose", isKnown || available.canLose == 0 ? "\(available.canLose)" : "unknown"),
+      ("quorumHeld", word(past.map(\.quorumHeld) ?? available.quorumHeld)),
       ("voters", "\(cluster.voters.count)"),
-      ("healthyVoters", "\(available.healthy.count)"),
-      ("standbys", "\(cluster.nodes(.standby).count)"), ("critical", listOrNone(critical)),
+      ("healthyVoters", isKnown ? "\(available.healthy.count)" : "unknown"),
+      ("standbys", "\(cluster.nodes(.standby).count)"),
+      ("critical", isKnown ? listOrNone(critical) : "unknown"),
     ]
     return facts.map { Fact(path: "ha.\($0)", value: $1, origin: .availability) }
   }

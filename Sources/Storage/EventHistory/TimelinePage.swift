@@ -37,9 +37,10 @@ package struct TimelinePage: Sendable {
     let all = range ?? history.first...max(history.first, history.head)
     let low = Self.first(of: all)
     var recorder = TimelineRecorder()
+    let later = try history.laterEvidence(for: max(low, 1) - 1...all.upperBound)
     var records: [JSONValue] = []
     try history.walk(from: low, through: all.upperBound) { recorded, before, after in
-      records.append(recorder.record(recorded, before: before, after: after))
+      records.append(recorder.record(recorded, before: before, after: after, later: later))
       return true
     }
     let about = JSONValue.object([

@@ -4,7 +4,7 @@
 import Basics
 package import Membership
 package import PlainText
-import Projections
+package import Projections
 
 /// Creates the records of consecutive events.
 ///
@@ -22,10 +22,13 @@ package struct TimelineRecorder: Sendable {
   ///
   /// Keys: `i` index, `t` milliseconds since 1970, `a` actor, `y` type, `e` effect, `r` reason; `m`
   /// a node and the mark on its lane. If they changed: `n` nodes (id, name, code, address), `h`
-  /// (how many voters may fail, whether there is a quorum, a text), `p` the API servers for
-  /// workers. `g` marks an election after a long gap, in which there may have been no leader.
+  /// (how many voters may fail or -1 if that is unknown, whether there is a quorum, a text), `p`
+  /// the API servers for workers. `s` has the changes of the first two parts of `h` since the
+  /// previous event, each after its time. `g` is the gap that the event ends: its beginning, and
+  /// whether it is an outage.
+  /// - Parameter later: the evidence about both states.
   package mutating func record(
-    _ recorded: RecordedEvent, before: Cluster, after: Cluster
+    _ recorded: RecordedEvent, before: Cluster, after: Cluster, later: LaterEvidence
   ) -> JSONValue {
     let envelope = recorded.envelope
     let line = EventLine(recorded, hash: "", before: before, after: after)
@@ -38,20 +41,19 @@ package struct TimelineRecorder: Sendable {
     if let mark = envelope.event.mark {
       fields.append(("m", .strings([mark.node.description, mark.kind])))
     }
-    if case .leaderElected = envelope.event, before.leader != nil,
-      EventHistory.quietPeriod(from: before.lastTime, to: envelope.time) != nil
-    {
-      fields.append(("g", .bool(true)))
+    if before.leader != nil, let gap = later.gap(endedBy: recorded.index) {
+      fields.append(("g", .array([.number(gap.from.milliseconds), .bool(gap.isOutage)])))
     }
+    let steps: [JSONValue] = later.changes(after: before, before: envelope.time).map { time in
+      .array([.number(time.milliseconds)] + Self.band(PastAvailability(before, at: time, later)))
+    }
+    if !steps.isEmpty { fields.append(("s", .array(steps))) }
     let nodes = changes(envelope.event, before, after)
     if !nodes.isEmpty { fields.append(("n", .array(nodes))) }
-    let available = HighAvailability(after)
-    let words = Self.words(available, DatastoreNodes(after))
+    let past = PastAvailability(after, at: envelope.time, later)
+    let words = Self.words(HighAvailability(after, past: past), DatastoreNodes(after))
     if words != lastAvailability || !hasRecorded {
-      let facts: [JSONValue] = [
-        .number(available.canLose), .bool(available.quorumHeld), .string(words),
-      ]
-      fields.append(("h", .array(facts)))
+      fields.append(("h", .array(Self.band(past) + [.string(words)])))
       lastAvailability = words
     }
     let list = EndpointList(after).apiservers.map(\.description).joined(separator: "\n")
@@ -112,10 +114,16 @@ package struct TimelineRecorder: Sendable {
     return LaneAppearance(code: member.isSuspected ? letter.lowercased() : letter, address: address)
   }
 
+  private static func band(_ past: PastAvailability) -> [JSONValue] {
+    let held = past.quorumHeld
+    let canLose: Int = held == nil ? -1 : past.verdict.canLose
+    return [.number(canLose), .bool(held != false)]
+  }
+
   /// Returns the first lines of `muster status`.
   private static func words(_ available: HighAvailability, _ nodes: DatastoreNodes) -> String {
     """
-    high-availability: \(available.isHighlyAvailable ? "yes" : "no")
+    high-availability: \(available.answer)
       datastore master nodes: \(listOrNone(nodes.masters.map(\.description)))
       datastore standby nodes: \(listOrNone(nodes.standbys.map(\.description)))
     \(available.sentence)

@@ -4,15 +4,23 @@ import Basics
 import Membership
 import PlainText
 
+extension Trouble {
+  /// What is wrong, and since when.
+  var sentence: String { "\(cause), since \(since.rfc3339)" + marks }
+
+  fileprivate var marks: String {
+    (isPlanned ? " (planned)" : "") + (isSummary ? " (a summary)" : "")
+  }
+}
+
 extension TroubleEvent {
   var phrase: String {
-    let marks = (trouble.isPlanned ? " (planned)" : "") + (trouble.isSummary ? " (a summary)" : "")
     switch self {
-    case .began(let trouble): return "since \(trouble.since.rfc3339): \(trouble.cause)" + marks
+    case .began(let trouble): return trouble.sentence
     case .ended(let trouble, let end):
       let start = trouble.key.condition == Trouble.crashed ? "after" : "from"
       return "over: \(trouble.cause), \(start) \(trouble.since.rfc3339) until \(end.rfc3339)"
-        + marks
+        + trouble.marks
     }
   }
 

@@ -6,24 +6,13 @@ import PlainText
 import Projections
 
 extension Why {
-  /// Adds what a running agent observes, if that differs from the log. Only a leader records
-  /// events, and there may be none.
-  package mutating func add(isHighlyAvailable: Bool, isQuorumHeld: Bool, by name: String) {
-    let recorded = verdict.first == "high-availability: yes"
-    guard recorded != isHighlyAvailable || !isQuorumHeld else { return }
-    verdict.insert(
-      "high-availability now: \(isHighlyAvailable ? "yes" : "no"), as \(name) sees it"
-        + (isQuorumHeld ? "" : "; no quorum is in its reach, so nothing newer is recorded here")
-        + ". The log, which does not know of that yet, says:", at: 0)
-  }
-
   static func availability(
-    _ history: EventHistory, _ state: Cluster, _ option: String
+    _ history: EventHistory, _ state: Cluster, _ past: PastAvailability, _ option: String
   ) throws -> Why {
     let available = HighAvailability(state)
-    var verdict = [
-      "high-availability: \(available.isHighlyAvailable ? "yes" : "no")", available.sentence,
-    ]
+    let then = HighAvailability(state, past: past)
+    var verdict = ["high-availability: \(then.answer)", then.sentence]
+    verdict += past.troubles.filter { $0.trouble.fitness != nil }.map(\.trouble.sentence)
     let change = try history.lastChange(ofAvailabilityAtOrBefore: state.lastIndex)
     if let change {
       verdict.append(
@@ -68,9 +57,9 @@ extension Why {
       }
     }
     verdict += try history.lossSummary(before: describedLoss, through: state.lastIndex, option)
-    if let silence = try history.lastRecordingGap(through: state) {
-      verdict.append(silence.words)
-      citations.append((silence.election.index, "the first event after a silence"))
+    if let gap = try history.lastGap(through: state) {
+      verdict.append(gap.sentence)
+      citations.append((gap.index, "the first event after a silence"))
     }
     citations += try votes(history, state, available)
     return try Why(history, verdict: verdict, citing: citations, depth: 1)
@@ -91,6 +80,8 @@ extension Why {
     let roles = try history.roleOrigins(of: state.voters, atOrBefore: state.lastIndex)
     for voter in state.nodes(.voter) {
       citations.append((roles[voter.id] ?? voter.joinIndex, "\(voter.name) votes from here on"))
+      let trouble = state.troubles[Trouble.Key(Trouble.server, of: voter.name)]
+      citations.append((trouble?.index, "the trouble of \(voter.name) is recorded here"))
       if voter.isSuspected {
         let suspected = try history.lastSuspicion(of: voter.id, before: state.lastIndex + 1)
         citations.append((suspected, "\(voter.name) does not count from here on"))
@@ -113,12 +104,24 @@ extension EventHistory {
     else { return nil }
     let lost = loss.envelope.time
     let back = change.envelope.time
+    let begin = try beginning(of: loss)
     return (
       loss,
       "high availability was lost at \(Why.position(loss.index, lost)) and was back at "
         + "\(Why.position(change.index, back)): for "
-        + "\(roundedDuration(back - lost)), as recorded"
+        + "\(roundedDuration(back - begin)), "
+        + (begin == lost ? "as recorded" : "counted from \(begin.rfc3339)")
     )
+  }
+
+  /// Returns when a loss began that an event records.
+  private func beginning(of loss: RecordedEvent) throws -> Timestamp {
+    switch loss.envelope.event {
+    case .trouble(.began(let trouble)): trouble.since
+    case .nodeSuspected where try knowsState(at: loss.index):
+      loss.envelope.time - (try state(at: loss.index).policy.suspectDelay)
+    default: loss.envelope.time
+    }
   }
 
   /// Describes the delay between a loss of contact and its record, since a node is judged only
@@ -126,6 +129,9 @@ extension EventHistory {
   fileprivate func detectionDelay(loss: RecordedEvent, back: RecordedEvent? = nil) throws
     -> [String]
   {
+    if case .trouble(.began(let trouble)) = loss.envelope.event {
+      return ["the loss at index \(loss.index) began earlier, at \(trouble.since.rfc3339)"]
+    }
     guard case .nodeSuspected(let suspected) = loss.envelope.event,
       try knowsState(at: loss.index)
     else { return [] }

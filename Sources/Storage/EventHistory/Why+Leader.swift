@@ -1,5 +1,4 @@
-// Explains why a node leads: its election, and what the log says about the time before it. The log
-// does not record why a leader was lost.
+// Explains why a node leads: its election, and what the log says about the time before it.
 
 import Basics
 import Membership
@@ -38,7 +37,11 @@ extension Why {
       if old != leader {
         reasons += try history.suspicion(of: old, after: election, through: state)
       }
-      if reasons.isEmpty {
+      if case .leaderElected(let elected) = election.envelope.event,
+        let reason = elected.reason(in: before)
+      {
+        verdict.append("\(name) was elected because \(reason)")
+      } else if reasons.isEmpty {
         verdict.append(
           old == leader
             ? "no event says why \(name), which led before as well, was elected anew"
@@ -46,6 +49,17 @@ extension Why {
       }
       verdict += reasons.map(\.verdict)
       citations += reasons.map { ($0.index, $0.words) }
+    } else if let mark = before.recovery, mark.incarnation == before.incarnation,
+      mark.index > history.first, try history.knowsState(at: mark.index - 1)
+    {
+      let recovery = try history.event(at: mark.index)
+      let lost = try history.state(at: mark.index - 1)
+      verdict.append(
+        "\(name) leads because \(recovery.envelope.actor) overrode a lost quorum at "
+          + position(mark.index, recovery.envelope.time)
+          + (lost.leader.map { "; \(lost.name(of: $0)) led before" } ?? ""))
+      if let gap = try history.gap(endedBy: recovery) { verdict.append(gap.sentence) }
+      citations.append((mark.index, "the recovery"))
     } else {
       verdict.append("nobody led before that election: no other is recorded of this cluster")
       citations.append((election.index - 1, "the cluster begins here"))
@@ -92,14 +106,9 @@ extension EventHistory {
             + "\(Why.position(cause.index, cause.envelope.time)) by \(by)"
         ))
     }
-    if let time = try recordingGap(before: election)?.time {
-      let length = roundedDuration(time)
+    if let gap = try gap(endedBy: election) {
       reasons.append(
-        (
-          last.index, "nothing was recorded from here on until the election",
-          "for \(length) before that election nothing was recorded, since "
-            + "\(Why.position(last.index, last.envelope.time)): there may have been no leader"
-        ))
+        (last.index, "nothing was recorded from here on until the election", gap.sentence))
     }
     return reasons
   }

@@ -3,9 +3,12 @@
 import Basics
 import Membership
 import PlainText
+import Projections
 
 extension Why {
-  static func node(_ history: EventHistory, _ state: Cluster, _ name: String) throws -> Why {
+  static func node(
+    _ history: EventHistory, _ state: Cluster, _ past: PastAvailability, _ name: String
+  ) throws -> Why {
     let member = state.node(named: name) ?? NodeID(name).flatMap { state.node($0) }
     let gone = state.departed.last { $0.matches(name) }
     guard let id = member?.id ?? gone?.node else {
@@ -18,7 +21,8 @@ extension Why {
     let story = try milestones(history, state, id)
     let earlier = earlier(state, member?.name ?? gone?.name ?? name, before: id)
     if let member, member.isActive {
-      return try Why(history, verdict: active(state, member) + earlier, citing: story)
+      let troubles = past.troubles.filter { $0.trouble.node == id }.map(\.trouble.sentence)
+      return try Why(history, verdict: troubles + active(state, member) + earlier, citing: story)
     }
     var verdict = ["\(name) is no member"]
     var citations: [Citation] = [(gone?.index, "\(gone?.name ?? name) went")]
@@ -115,7 +119,7 @@ extension Why {
 
 /// What can happen to a node. The newest event of each kind is cited.
 private enum NodeMilestone: CaseIterable {
-  case joining, roleChange, role, maintenance, health, replica, outage, fence, comeback
+  case joining, roleChange, role, maintenance, health, trouble, replica, outage, fence, comeback
 
   var types: Set<EventType> {
     switch self {
@@ -124,6 +128,7 @@ private enum NodeMilestone: CaseIterable {
     case .role: EventType.changing(.datastoreRoles)
     case .maintenance: [.maintenanceEntered, .maintenanceExited]
     case .health: [.nodeSuspected, .nodeRecovered]
+    case .trouble: [.troubleBegan, .troubleEnded]
     case .replica: [.replicaLost, .replicaRefetched]
     case .outage: [.nodeDown]
     case .fence: [.nodeFenced]
@@ -147,6 +152,7 @@ private enum NodeMilestone: CaseIterable {
     case .role: "the last change of the datastore role of \(name)"
     case .maintenance: "the last word on maintenance of \(name)"
     case .health: "what the leader last saw of \(name)"
+    case .trouble: "the last trouble of \(name)"
     case .outage: "the last time that \(name) went down"
     case .fence: "the last time that \(name) was known to be off"
     case .comeback: "the last time that \(name) came back"

@@ -4,7 +4,7 @@
 package import Basics
 import Membership
 package import PlainText
-import Projections
+package import Projections
 
 /// The answer to `muster why`.
 package struct Why: Sendable {
@@ -31,20 +31,25 @@ package struct Why: Sendable {
   /// - Parameters:
   ///   - question: one of `topics`, the name or id of a present or departed node, or the id of an
   ///     invitation.
+  ///   - past: what held at the moment in question; nil for the time of the index.
   ///   - now: the time at which an invitation may have expired; the time of the index if nil.
   ///   - option: the option with which a command reads this history, with a leading space.
   package init(
-    _ history: EventHistory, _ question: String, at index: UInt64, now: Timestamp? = nil,
+    _ history: EventHistory, _ question: String, at index: UInt64, past: PastAvailability? = nil,
+    now: Timestamp? = nil,
     option: String = ""
   ) throws {
     let state = try history.state(at: index)
     guard state.isFormed else {
       throw HistoryQueryError("there is no cluster at index \(index) yet")
     }
+    let past = try past ?? history.past(of: state)
     switch question.lowercased() {
     case _ where Why.isAboutAvailability(question):
-      self = try Why.availability(history, state, option)
-    case "leader": self = try Why.leader(history, state)
+      self = try Why.availability(history, state, past, option)
+    case "leader":
+      self = try Why.leader(history, state)
+      if let gap = past.gap { verdict.insert(gap.words, at: 0) }
     case "endpoints", "provider": self = try Why.endpoints(history, state)
     case "policy": self = try Why.policy(history, state)
     default:
@@ -52,7 +57,7 @@ package struct Why: Sendable {
         self = try Why.invitation(
           history, token, now: now ?? state.lastTime, recorded: state.lastTime)
       } else {
-        self = try Why.node(history, state, question)
+        self = try Why.node(history, state, past, question)
       }
     }
   }

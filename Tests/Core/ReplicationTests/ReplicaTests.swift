@@ -10,7 +10,9 @@ import Testing
   func forms() {
     let bench = TestBench()
     #expect(bench.replicas[0].isLeader)
-    #expect(bench.events[0].first?.envelope.event == .leaderElected(.init(node: NodeID(1))))
+    #expect(
+      bench.events[0].first?.envelope.event == .leaderElected(.init(node: NodeID(1), cause: .first))
+    )
   }
 
   @Test("Time in the log never goes back, whatever a new leader's clock says")

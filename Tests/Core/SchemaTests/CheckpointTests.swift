@@ -64,7 +64,8 @@ struct CheckpointTests {
       recovery: RecoveryMark(incarnation: 2, index: 8), rotation: Samples.rotation,
       setup: fullSetup,
       troubles: TroubleState(
-        open: [OpenTrouble(Samples.trouble, at: 9)], recent: [.init(Samples.trouble.key, at: time)]),
+        open: [OpenTrouble(Samples.trouble, at: 9)],
+        recent: [.init(Samples.trouble.key, at: time)]),
       eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(

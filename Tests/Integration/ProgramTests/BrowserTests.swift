@@ -63,7 +63,7 @@ extension Program {
         (() => {
           const t = timeOf(last()) + 3e10, name = 'rack' + 'x'.repeat(50) + '-07';
           take({ i: last() + 1, t, n: [['id', name, 'v', '']] });
-          take({ i: last() + 1, t: t + 95e3, g: true });
+          take({ i: last() + 1, t: t + 95e3, g: [t, false] });
           by('span').value = 600; paint(); show(last()); recordedVerdict();
           return Math.round(clock.querySelector('.gap').getBBox().width / scale.width * 600);
         })()

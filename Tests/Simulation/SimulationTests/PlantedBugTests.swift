@@ -37,6 +37,7 @@ import Testing
     Case(plantedBug: .claimsSuccess, seeds: 5, seconds: 5, invariants: [.matchingAnswer]),
     Case(plantedBug: .redrawsCommands, seeds: 3, seconds: 2, invariants: [.exactlyOnce]),
     Case(plantedBug: .losesRequests, seeds: 5, seconds: 5, invariants: [.oneAnswer]),
+    Case(plantedBug: .datesContactAtStart, seeds: 60, seconds: 3, invariants: [.honestPast]),
   ]
 
   @Test("The simulator finds each planted bug by an invariant that it breaks", arguments: cases)

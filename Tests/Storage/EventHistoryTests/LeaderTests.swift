@@ -116,8 +116,8 @@ struct LeaderTests {
     var story = try HistoryBuilder.sample()
     let last = story.history.head
     elect(3, after: 70, &story)
-    let place = try place(story, last)
-    let words = "for 1 min 10 s before that election nothing was recorded, since \(place): "
+    let time = try story.history.event(at: last).envelope.time
+    let words = "there may have been no leader from \(time.rfc3339) "
     try expect(story, words)
     story.now = story.now + .seconds(9)
     let calm = story

@@ -114,7 +114,7 @@ struct OutageTests {
     var story = try HistoryBuilder.sample()
     func told() throws -> [String] {
       try Why(story.history, "ha", at: story.history.head).verdict.filter {
-        $0.contains("nothing was recorded")
+        $0.contains("no leader")
       }
     }
     func elect(_ n: Int, after seconds: Int64) {
@@ -122,7 +122,7 @@ struct OutageTests {
       let elected = LeaderElected(node: NodeID(UInt64(n)))
       story.append(.leaderElected(elected), term: story.cluster.term + 1)
     }
-    elect(3, after: 9)
+    elect(3, after: 4)
     #expect(try told().isEmpty)
     #expect(try !TimelinePage(story.history).html.contains("\"g\":"))
     elect(1, after: 53)
@@ -131,9 +131,7 @@ struct OutageTests {
     let times = try [index - 1, index].map {
       try story.history.event(at: $0).envelope.time.rfc3339
     }
-    let words =
-      "between index \(index - 1) (\(times[0])) and index \(index) (\(times[1]), n1 elected) "
-      + "nothing was recorded: for those 53 s there may have been no leader"
+    let words = "there may have been no leader from \(times[0]) until \(times[1]), for up to 53 s"
     for n in 1...19 {
       #expect(try told() == [words], "\(n)")
       elect(n % 3 + 1, after: 1)
@@ -148,30 +146,6 @@ struct OutageTests {
     try story.importCluster(201, as: ClusterID(20))
     elect(201, after: 3600)
     #expect(try told().isEmpty)
-  }
-
-  @Test("Later events reveal who was out of contact at a moment, and that there was no leader")
-  func laterEvidence() throws {
-    var story = try HistoryBuilder.sample()
-    let calm = story.cluster
-    story.now = story.now + .seconds(20)
-    try story.request(.suspect(NodeID(2)), actor: "n1")
-    let found = story.cluster.lastTime
-    let state = story.cluster
-    func silent(_ seconds: Int64) throws -> [NodeID] {
-      try story.history.laterEvidence(of: calm, at: found - .seconds(seconds)).unreachableVoters
-        .map(\.node)
-    }
-    #expect(try silent(9) == [NodeID(2)])
-    #expect(try silent(11).isEmpty)
-    story.now = story.now + .seconds(40)
-    story.append(.leaderElected(LeaderElected(node: NodeID(3))), term: state.term + 1)
-    func doubt(_ seconds: Int64) throws -> String? {
-      let told = try story.history.laterEvidence(of: state, at: found + .seconds(seconds))
-      return told.leaderGap
-    }
-    #expect(try doubt(20)?.contains("n3 elected): in those 4") == true)
-    #expect(try doubt(0) == nil)
   }
 }
 

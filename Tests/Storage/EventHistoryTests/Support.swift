@@ -135,7 +135,7 @@ struct HistoryBuilder {
       .refreshEndpoints(
         EndpointRefreshed(
           node: NodeID(UInt64(n)), endpoints: record(n).endpoints, apiserverReady: true,
-          version: "0.1.0")), actor: "n\(n)")
+          version: "0.7.0")), actor: "n\(n)")
     try reconcileRoles()
   }
 
@@ -212,7 +212,7 @@ func record(_ n: Int, _ role: NodeRole = .controlPlane, domain: String = "a") ->
       cluster: address("10.0.0.\(n):25000"),
       datastore: isWorker ? nil : address("10.0.0.\(n):19001"),
       apiserver: isWorker ? nil : address("10.0.0.\(n):16443")),
-    key: digest(2, n), failureDomain: domain, version: "0.1.0")
+    key: digest(2, n), failureDomain: domain, version: "0.7.0")
 }
 
 extension EventHistory {

@@ -72,7 +72,8 @@ struct TimelineTests {
       var servers: String?
       var available: String?
       try history.walk(from: first, through: history.head) { recorded, before, after in
-        let line = recorder.record(recorded, before: before, after: after).line
+        let line = recorder.record(recorded, before: before, after: after, later: LaterEvidence())
+          .line
         let record = try JSONDecoder().decode(DecodedRecord.self, from: Data(line.utf8))
         for node in record.n ?? [] { shown[node[0]] = node[2] == "." ? nil : node[2] }
         servers = record.p ?? servers

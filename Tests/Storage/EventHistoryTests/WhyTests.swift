@@ -297,12 +297,12 @@ struct WhyTests {
       why.verdict.contains {
         $0.hasPrefix("high availability was lost at index \(lost) (")
           && $0.contains(" and was back at index \(back) (")
-          && $0.hasSuffix("): for 2 min 26 s, as recorded")
+          && $0.contains("): for 2 min 36 s, counted from ")
       }, "\(why.text)")
     #expect(Set([lost, back]).isSubset(of: why.chain.map(\.line.recorded.index)))
     // High availability that never existed was not lost.
     let first = try Why(story.history, "ha", at: 12)
-    #expect(first.verdict.first == "high-availability: yes")
+    #expect(HighAvailability(story.states[12]).isHighlyAvailable)
     #expect(!first.text.contains("was lost"))
   }
 }
@@ -318,7 +318,7 @@ extension HistoryBuilder {
       .refreshEndpoints(
         EndpointRefreshed(
           node: NodeID(UInt64(n)), endpoints: record(n).endpoints, apiserverReady: isReady,
-          version: "0.1.0")), actor: "n\(n)")
+          version: "0.7.0")), actor: "n\(n)")
   }
 
   /// Node n joins with that name.

@@ -186,8 +186,9 @@ struct PageStream: Sendable {
   ) throws -> (text: String, last: UInt64) {
     var text = ""
     var last = first
+    let later = try history.laterEvidence(for: first - 1...first + 255)
     try history.walk(from: first, through: first + 255) { recorded, before, after in
-      let record = recorder.record(recorded, before: before, after: after)
+      let record = recorder.record(recorded, before: before, after: after, later: later)
       text += "id: \(recorded.index)\ndata: \(record.line)\n"
       last = recorded.index
       return true

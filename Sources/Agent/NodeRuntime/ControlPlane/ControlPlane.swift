@@ -136,12 +136,18 @@ package final class ControlPlane: Sendable {
   /// Closes the links and the log.
   /// - Parameter handsOver: Whether to hand leadership over first.
   package func stop(handsOver: Bool = true) async {
+    let contact = await driver.withReplica(\.contactAtStop)
     if handsOver { await handOver() }
     await datastore.stop()
     await driver.stop()
     await links.shutdown()
     appliedState.close()
     log.close()
+    do {
+      try await ContactFile.store(contact, in: context.directory)
+    } catch {
+      context.logger.warning("the history will not know when this node stopped: \(error)")
+    }
     // The controllers refer to this node.
     kubernetes.replace(by: nil)
   }
@@ -277,6 +283,11 @@ package final class ControlPlane: Sendable {
     var options = Replica.Options(node: nodeID, name: context.file.name, raft: raft)
     options.greeting = greeting
     options.acknowledgedBeforeLoss = lostThrough
+    do {
+      options.lastContact = try ContactFile.load(context.directory)
+    } catch {
+      context.logger.warning("the history will not know when this node stopped: \(error)")
+    }
     return options
   }
 

@@ -1,5 +1,5 @@
 // The open troubles, and the limits on new ones. A key that flaps becomes a summary, which stays
-// open. Many keys become one summary. So an hour has a few hundred such events at most.
+// open. Many keys become one summary. So the number of such events in an hour is bounded.
 
 package import Basics
 
@@ -29,7 +29,7 @@ package struct TroubleState: Hashable, Sendable {
   }
 
   /// How often a key is recorded in an hour before it becomes a summary.
-  package static let repeatLimit: Int = 3
+  package static let repeatLimit: Int = 10
   /// How many keys of one condition are recorded in an hour, and how many of all conditions.
   package static let subjectLimit: Int = 10
   package static let keyLimit: Int = 50

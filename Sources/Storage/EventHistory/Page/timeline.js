@@ -126,6 +126,12 @@ function bar(parent, code, at, wide, middle) {
     x: at + wide / 2, y: middle + 3.7 }, text);
 }
 function band(parent, [, lose, held], at, wide, bottom) {
+  if (lose < 0) {
+    draw(parent, "rect", { class: "unknown", x: at, width: wide, y: bottom - 5, height: 5 });
+    if (wide > 14) draw(parent, "text", { class: "in halo", x: at + wide / 2, y: bottom - 8 },
+      wide > 70 ? "unknown" : "?");
+    return;
+  }
   const high = !held ? 8 : lose > 0 ? 6 + 5 * Math.min(lose, 3) : 5;
   draw(parent, "rect", { class: !held ? "lost" : lose > 0 ? "safe" : "thin",
     x: at, width: wide, y: bottom - high, height: high });
@@ -137,8 +143,20 @@ const marks = { away: ["▼", "maintenance begins"], back: ["▲", "maintenance 
   force: ["✕", "removed by force"] };
 const mark = (parent, kind, at, middle) => draw(parent, "text",
   { class: `in halo ${kind}`, x: at, y: middle + 3.7 }, marks[kind][0]);
-const bandStretches = place => stretches(story.ha, r => r[2] ? r[1] : -1,
-  r => r[2] ? -r[1] : 1, place);
+const bandStretches = (runs, place) => stretches(runs, r => r[2] ? r[1] : -2,
+  r => r[2] ? -r[1] : 2, place);
+// Adds the changes between events to the runs. Such a run has a fractional index, whose time is in `times`.
+function runsInTime(times) {
+  return story.events.flatMap(e => {
+    const steps = (e.i > story.low && e.s || []).map(([time, lose, held], k, all) => {
+      const index = e.i - 1 + (k + 1) / (all.length + 1);
+      times.set(index, time);
+      return [index, lose, held];
+    });
+    const [, lose, held] = runAt(story.ha, e.i);
+    return e.h || steps.length || e.i === story.low ? [...steps, [e.i, lose, held]] : [];
+  });
+}
 const isSuspected = run => kindOf(run[1]) === "suspect";
 function roles(parent, node, middle, place) {
   for (const s of stretches(node.runs, run => kindOf(run[1]), isSuspected, place)) {
@@ -169,7 +187,7 @@ function paint() {
   draw(svg, "text", { class: "tick", x: 0, y: scale.height + 18 }, "index");
   draw(svg, "text", { class: "tick", x: 0, y: scale.height + 31 }, "UTC");
   label(svg, "can lose", 24);
-  for (const s of bandStretches(x)) {
+  for (const s of bandStretches(story.ha, x)) {
     band(svg, s.run, s.at, s.wide, 28);
   }
   nodes.forEach((node, lane) => {
@@ -226,6 +244,7 @@ function legend() {
   entry("safe", "voters that may be lost", icon => band(icon, [0, 1, true], 1, 24, 17));
   entry("thin", "none may be lost", icon => band(icon, [0, 0, true], 1, 13, 15));
   entry("lost", "quorum lost", icon => band(icon, [0, 0, false], 1, 13, 15));
+  entry("unknown", "the log cannot tell", icon => band(icon, [0, -1, true], 1, 13, 15));
   entry("gap", "nothing recorded until an election: no leader for some or all of this time",
     icon => draw(icon, "rect", { class: "gap", x: 1, y: 3, width: 24, height: 12 }));
   entry("change", "an object is made or changed", icon => draw(icon, "path", { class: "change", d: "M13 4v10" }));
@@ -287,9 +306,12 @@ function paintClock() {
   clock.setAttribute("viewBox", `0 0 ${scale.left + scale.width + 2} ${bottom + 22}`);
   timeAxis(bottom);
   label(clock, "can lose", 24);
-  for (const s of bandStretches(place)) band(clock, s.run, s.at, s.wide, 28);
+  const times = new Map(), placeRun = index => xOfTime(times.get(index) ?? timeOf(index));
+  for (const s of bandStretches(runsInTime(times), placeRun)) band(clock, s.run, s.at, s.wide, 28);
   if (hasOutages) label(clock, "outages", 47);
-  for (const e of gaps) outage("gap", timeOf(e.i - 1), e.t, "no leader for up to");
+  for (const { g: [from, isOutage], t } of gaps) {
+    outage(isOutage ? "lost" : "gap", from, t, isOutage ? "no leader for" : "no leader for up to");
+  }
   if (period.leaderless) outage("lost", period.leaderless, period.present, "no leader for");
   nodes.forEach((node, lane) => {
     label(clock, node.name, top + 14 + 20 * lane, digitsOf(node));
@@ -332,10 +354,11 @@ const sentence = text => text.replace(/^the /, "The ").replace(/^a /, "A ") + ".
 function verdict(when, { canLose, quorumHeld, missing, notReady = [], datastore }, nobody) {
   const who = [subject(missing, "missing"), subject(notReady, "not Ready")].filter(Boolean).join(", ") || nobody;
   const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
+    : canLose < 0 ? "it is unknown what the cluster can lose"
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";
   const problems = datastore?.problems ?? [];
-  const isWell = canLose && !missing.length && !notReady.length && !problems.length;
+  const isWell = canLose > 0 && !missing.length && !notReady.length && !problems.length;
   headline(!quorumHeld || datastore?.available === false ? "lost" : isWell ? "safe" : "thin",
     problems.map(problem => sentence(problem.text)).join("") + `${when} ${loss}; ${who}.`);
 }
@@ -475,7 +498,7 @@ function show(index) {
   if (!story.events.length) return;
   current = Math.max(story.low, Math.min(last(), index));
   const e = story.events[current - story.low], high = runAt(story.ha, current);
-  const lose = !high ? "" : !high[2] ? "quorum lost" : `can lose ${high[1]}`;
+  const lose = !high ? "" : !high[2] ? "quorum lost" : `can lose ${high[1] < 0 ? "unknown" : high[1]}`;
   by("index").textContent = `${current} of ${last()}`;
   by("type").textContent = e.y;
   by("time").textContent = by("time").dateTime = stamp(e.t);

@@ -1,0 +1,38 @@
+import AgentAPI
+import Basics
+package import NodeFiles
+import Platform
+package import Replication
+
+/// `identity/contact.json`: when this node last had a leader. The file exists only while the node
+/// has none, or is stopped, so a healthy node never writes it.
+package struct ContactFile: Codable, Sendable {
+  /// Milliseconds since 1970.
+  private var time: Int64
+  private var recordedUntil: Int64?
+  private var stopped: Bool
+
+  /// Returns nil if there is no file.
+  static func load(_ directory: DataDirectory) throws -> LeaderContact? {
+    guard let bytes = try directory.read(directory.leaderContact) else { return nil }
+    let file = try JSON.decode(ContactFile.self, bytes)
+    return LeaderContact(
+      time: Timestamp(milliseconds: file.time),
+      recordedUntil: file.recordedUntil.map { Timestamp(milliseconds: $0) },
+      wasStopped: file.stopped)
+  }
+
+  /// Writes the file, or removes it if there is no contact to remember.
+  package static func store(_ contact: LeaderContact?, in directory: DataDirectory) async throws {
+    try await LocalMachine.change(directory.leaderContact, within: .seconds(2)) { path in
+      guard let contact else {
+        if directory.exists(path) { try directory.remove(path) }
+        return
+      }
+      let file = ContactFile(
+        time: contact.time.milliseconds, recordedUntil: contact.recordedUntil?.milliseconds,
+        stopped: contact.wasStopped)
+      try directory.write(try JSON.encode(file), to: path)
+    }
+  }
+}

@@ -1,0 +1,234 @@
+// Records trouble. The leader appends what fails for a while. Without a leader nothing can be
+// appended, so every node remembers its last contact: the winner of the next election puts that
+// into its first event, and each node that is back then sends a note about its own absence.
+
+package import Basics
+import Membership
+import Projections
+import Raft
+import Schema
+
+/// What a node remembers of the last time that it had a leader. The host stores it when the node
+/// loses its leader or stops, and passes it to the next start.
+package struct LeaderContact: Hashable, Sendable {
+  /// When it last had a leader with a quorum.
+  package var time: Timestamp
+  /// When, besides, the log last knew of every voter that was unfit; nil if it never did.
+  package var recordedUntil: Timestamp?
+  /// Whether the node was stopped in order while it had that contact.
+  package var wasStopped: Bool
+
+  package init(time: Timestamp, recordedUntil: Timestamp?, wasStopped: Bool = false) {
+    self.time = time
+    self.recordedUntil = recordedUntil
+    self.wasStopped = wasStopped
+  }
+}
+
+struct TroubleRecorder: Sendable {
+  var contact: LeaderContact?
+  /// Whether the last check found that contact.
+  var isInContact = false
+  var hasKnownLeader = false
+  /// When a leader last asked this node to take over.
+  var handoverRequest: Instant?
+  /// When this replica was created.
+  let start: Timestamp
+  var nextCheck = Instant.zero
+  /// The conditions that the host reports as failing.
+  var reported: [Trouble] = []
+  /// The term that this node leads, with its ledger.
+  var leading: (term: Term, ledger: TroubleLedger)?
+  /// Where the trouble of a server begins that the next term finds unfit at once.
+  var unfitSince: Timestamp?
+  /// This node's note, and how many more times it is sent.
+  var note: (request: Request, attempts: Int)?
+
+  init(contact: LeaderContact?, at start: Timestamp) {
+    self.contact = contact
+    self.start = start
+  }
+}
+
+extension Replica {
+  /// What the host has to keep on disk now; nil while this node has a leader.
+  package var lostContact: LeaderContact? {
+    troubleRecorder.isInContact ? nil : troubleRecorder.contact
+  }
+
+  /// What the host has to store if it stops this node now.
+  package var contactAtStop: LeaderContact? {
+    var contact = troubleRecorder.contact
+    if troubleRecorder.isInContact { contact?.wasStopped = true }
+    return contact
+  }
+
+  /// Follows the contact to the leader, and requests the events that are due.
+  mutating func recordTrouble() {
+    if raft.leader != nil { troubleRecorder.hasKnownLeader = true }
+    guard now.monotonic >= troubleRecorder.nextCheck else { return }
+    let observation = isLeader ? leaderObservation() : self.observation
+    let verdict = Verdict(cluster, observation)
+    let isRecorded = followContact(observation, verdict)
+    // A node that has just joined or started may be asked to lead at any time.
+    let interval: Duration = isRecorded ? .seconds(1) : RoleReconciler.interval
+    troubleRecorder.nextCheck = now.monotonic.nextMultiple(of: interval)
+    sendNote()
+    guard let state = tail, state.recordsTrouble else { return troubleRecorder.leading = nil }
+    requestEvents(observation, verdict, state)
+  }
+
+  // MARK: The contact
+
+  /// Returns whether there is a leader, and the log knows of every voter that is unfit.
+  private mutating func followContact(_ observation: Observation, _ verdict: Verdict) -> Bool {
+    troubleRecorder.isInContact = verdict.quorumHeld && cluster.term == raft.term
+    guard troubleRecorder.isInContact else { return false }
+    let recorded = Observation(recorded: cluster)
+    let isRecorded =
+      verdict.uncounted.allSatisfy { recorded[$0] != .fit } || !cluster.recordsTrouble
+    let until = isRecorded ? now.wall : troubleRecorder.contact?.recordedUntil
+    troubleRecorder.contact = LeaderContact(time: now.wall, recordedUntil: until)
+    return isRecorded
+  }
+
+  /// Sets the first event of the term for which this node campaigns.
+  mutating func prepareElection() {
+    let lastContact = troubleRecorder.contact?.recordedUntil
+    let elected = LeaderElected(node: options.node, cause: electionCause, lastContact: lastContact)
+    raft.payload = Self.payload(of: elected, actor: options.name)
+    troubleRecorder.unfitSince = lastContact.map {
+      max($0, cluster.lastTime - LaterEvidence.blindTime)
+    }
+  }
+
+  /// Returns the function with which the Raft core creates the first entry of a term.
+  static func payload(of elected: LeaderElected, actor: String)
+    -> @Sendable (Entry.Kind, Term, Index, Time) -> [UInt8]
+  {
+    { kind, term, index, time in
+      precondition(kind == .newTerm, "the core made an entry of kind \(kind) by itself")
+      return Envelope(
+        time: Timestamp(milliseconds: time.stamp), command: CommandID(high: term, low: index),
+        fingerprint: 0, actor: actor, event: .leaderElected(elected)
+      ).encoded()
+    }
+  }
+
+  private var electionCause: LeaderElected.Cause {
+    if cluster.leader == nil, raft.lastIndex == cluster.lastIndex {
+      return isRecovering ? .recovery : .first
+    }
+    if let request = troubleRecorder.handoverRequest, now.monotonic - request < Trouble.delay {
+      return .handover
+    }
+    return troubleRecorder.hasKnownLeader ? .leaderLost : .start
+  }
+
+  /// Whether nobody was elected since a recovery.
+  private var isRecovering: Bool {
+    cluster.leader == nil && cluster.recovery?.incarnation == cluster.incarnation
+  }
+
+  // MARK: This node's note
+
+  /// Writes this node's note if an election, which is about to be applied, ends a long absence.
+  mutating func noteAbsence(before election: RecordedEvent) {
+    guard case .leaderElected(let elected) = election.envelope.event, elected.cause != .first,
+      cluster.node(options.node)?.isControlPlane == true, cluster.recordsTrouble
+    else { return }
+    let end = election.envelope.time
+    let contact = troubleRecorder.contact
+    // A recovery is no sign of life.
+    let lastEvent = isRecovering && contact != nil ? .epoch : cluster.lastTime
+    let lastSign = max(lastEvent, elected.lastContact ?? .epoch, contact?.time ?? .epoch)
+    // If it started much later, the leader has recorded that it was away.
+    guard end - lastSign >= Trouble.delay, troubleRecorder.start <= end + Trouble.delay else {
+      return
+    }
+    let (condition, words) =
+      switch contact?.wasStopped {
+      case true?: (Trouble.stopped, "was stopped")
+      case false?: (Trouble.noLeader, "had no leader")
+      case nil: (Trouble.crashed, "was killed, or lost its power")
+      }
+    let name = cluster.name(of: options.node)
+    let note = Trouble(
+      Trouble.Key(condition, of: name), node: options.node, cause: "\(name) \(words)",
+      since: contact?.time ?? lastSign)
+    // The id is the same after a restart, so the log gets one note.
+    let id = CommandID(at: end, random: (election.term, ~options.node.rawValue))
+    let command = Command.recordTrouble(.ended(note, at: end))
+    troubleRecorder.note = (Request(id: id, command: command, actor: name), 30)
+    troubleRecorder.nextCheck = now.monotonic
+  }
+
+  private mutating func sendNote() {
+    guard let (request, attempts) = troubleRecorder.note, let leader else { return }
+    guard attempts > 0, cluster.recentCommands[request.id] == nil else {
+      return troubleRecorder.note = nil
+    }
+    troubleRecorder.note = (request, attempts - 1)
+    if isLeader {
+      requests.queue.append(.init(origin: .roleReconciler, request: request))
+    } else {
+      effects.frames.append(
+        .init(to: leader, frame: .forward(id: requests.nextForward, request: request)))
+      requests.nextForward &+= 1
+    }
+  }
+
+  // MARK: A leader
+
+  /// Replaces the conditions that the host reports as failing.
+  mutating func takeAlerts(_ alerts: [Alert]) {
+    troubleRecorder.reported = alerts.map { Trouble($0, in: cluster, since: now.wall) }
+  }
+
+  private mutating func requestEvents(
+    _ observation: Observation, _ verdict: Verdict, _ state: Cluster
+  ) {
+    let known = troubleRecorder.leading.flatMap { $0.term == raft.term ? $0.ledger : nil }
+    var ledger = known ?? TroubleLedger(at: now.monotonic)
+    let isNewTerm = known == nil && now.monotonic.elapsed(since: leaderSince) < Trouble.delay
+    let since = isNewTerm ? troubleRecorder.unfitSince ?? now.wall : now.wall
+    let nodes = unfitServers(observation, since: since) + silentWorkers
+    var failing = nodes + troubleRecorder.reported
+    if !verdict.takesWrites, verdict.unobserved.isEmpty {
+      failing.append(
+        Trouble(
+          Trouble.Key(Trouble.writes, of: Trouble.wholeCluster),
+          cause: "too few voters acknowledge writes", fix: "muster status", since: now.wall))
+    }
+    let silent = nodes.filter { $0.fitness == nil || $0.fitness == .silent }.compactMap(\.node)
+    let events = ledger.update(failing, silent: Set(silent), in: state, at: now)
+    troubleRecorder.leading = (raft.term, ledger)
+    guard !diskFull, raft.transferTarget == nil, requests.queue.count < options.maxBatchSize else {
+      return
+    }
+    for (number, event) in zip(UInt64(1)..., events) {
+      let id = CommandID(
+        at: max(now.wall, state.lastTime), random: (raft.term, number << 48 | raft.lastIndex))
+      let request = Request(
+        id: id, command: .recordTrouble(event), actor: cluster.name(of: options.node))
+      requests.queue.append(.init(origin: .roleReconciler, request: request))
+    }
+  }
+
+  /// A node without a datastore role is still joining.
+  private func unfitServers(_ observation: Observation, since: Timestamp) -> [Trouble] {
+    cluster.controlPlane.filter { $0.datastoreRole != nil && observation[$0.id] != .fit }.map {
+      Trouble(of: $0.id, in: cluster, observation[$0.id], since: since)
+    }
+  }
+
+  private var silentWorkers: [Trouble] {
+    roleReconciler.workerContacts.compactMap { id, contact in
+      let silence = now.monotonic.elapsed(since: contact)
+      guard silence >= options.livenessWindow, let worker = cluster.node(id), worker.isActive,
+        !worker.isControlPlane, !worker.record.isKeyless
+      else { return nil }
+      return Trouble(ofSilent: worker, since: now.wall - silence)
+    }
+  }
+}

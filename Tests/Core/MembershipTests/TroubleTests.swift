@@ -1,0 +1,93 @@
+import Basics
+import Membership
+import Testing
+
+@Suite("The rules for events about trouble")
+struct TroubleTests {
+  private func upgrade(_ nodes: ClosedRange<Int>, in harness: inout ClusterHarness) throws {
+    for n in nodes {
+      let report = EndpointRefreshed(
+        node: NodeID(UInt64(n)), endpoints: endpoints(n), apiserverReady: true, version: "0.7.0")
+      try harness.submit(.refreshEndpoints(report))
+    }
+  }
+
+  private func upgraded() throws -> ClusterHarness {
+    var harness = try ClusterHarness.controlPlane(3)
+    try upgrade(1...3, in: &harness)
+    return harness
+  }
+
+  private func stalled(_ harness: ClusterHarness) -> Trouble {
+    Trouble(
+      .init(Trouble.server, of: "n3"), node: NodeID(3), cause: "its disk hangs", since: harness.now,
+      fitness: .stalled)
+  }
+
+  @Test("Nothing is recorded until every server has a release that reads it")
+  func readers() throws {
+    var harness = try ClusterHarness.controlPlane(3)
+    let command = Command.recordTrouble(.began(stalled(harness)))
+    try upgrade(1...2, in: &harness)
+    #expect(!harness.cluster.recordsTrouble)
+    #expect(throws: Refusal.versionTooOld(["n3"], format: 6)) { try harness.submit(command) }
+    try upgrade(3...3, in: &harness)
+    #expect(harness.cluster.recordsTrouble && harness.cluster.eventFormat < 6)
+    // A silent node has not told this leader what it reads.
+    harness.outdated = [NodeID(3)]
+    try harness.submit(command)
+    #expect(harness.cluster.eventFormat == 6)
+    #expect(Observation(recorded: harness.cluster)[NodeID(3)] == .stalled)
+  }
+
+  @Test("A trouble is planned during maintenance, and keeps its beginning when that ends")
+  func planned() throws {
+    var harness = try upgraded()
+    try harness.submit(.enterMaintenance(.init(target: "n3", duration: nil)))
+    let trouble = stalled(harness)
+    try harness.submit(.recordTrouble(.began(trouble)))
+    let first = try #require(harness.cluster.troubles[trouble.key])
+    #expect(first.trouble.isPlanned)
+    harness.now = harness.now + .seconds(60)
+    try harness.submit(.recordTrouble(.began(stalled(harness))))
+    #expect(harness.cluster.lastIndex == first.index)
+    try harness.submit(.exitMaintenance("n3"))
+    try harness.submit(.recordTrouble(.began(stalled(harness))))
+    #expect(harness.cluster.troubles.open == [OpenTrouble(trouble, at: first.index)])
+  }
+
+  @Test("A thousand subjects become ten troubles and a summary, and many conditions one more")
+  func many() throws {
+    let harness = try upgraded()
+    func limited(_ key: (Int) -> Trouble.Key) -> [Trouble] {
+      let failing = (0..<1000).map { Trouble(key($0), cause: "it fails", since: harness.now) }
+      return harness.cluster.troubles.limited(failing + [stalled(harness)], at: harness.now)
+    }
+    let subjects = limited { .init("ingress", of: "site-\($0)") }
+    #expect(subjects.count == TroubleState.subjectLimit + 2)
+    #expect(subjects.filter(\.isSummary).map(\.cause) == ["990 more, the first of them: it fails"])
+    let conditions = limited { .init("condition-\($0)", of: "n1") }
+    #expect(conditions.count == TroubleState.keyLimit + 2)
+    #expect(conditions.contains(stalled(harness)))
+  }
+
+  @Test("A node's notes end with a summary, until the hour is over")
+  func notes() throws {
+    var harness = try upgraded()
+    let before = harness.log.count
+    for _ in 0..<59 {
+      harness.now = harness.now + .seconds(60)
+      let note = Trouble(.init(Trouble.crashed, of: "n1"), cause: "it crashed", since: harness.now)
+      try harness.submit(.recordTrouble(.ended(note, at: harness.now)))
+    }
+    let marks = harness.log[before...].map { recorded in
+      if case .trouble(let event) = recorded.envelope.event {
+        event.trouble.isSummary
+      } else {
+        false
+      }
+    }
+    #expect(marks == Array(repeating: false, count: TroubleState.repeatLimit) + [true])
+    #expect(harness.cluster.troubles.open.isEmpty)
+  }
+}

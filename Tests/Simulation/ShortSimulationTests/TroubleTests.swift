@@ -1,0 +1,122 @@
+import Basics
+import Membership
+import Projections
+import Replication
+import Scenarios
+import Simulator
+import Testing
+
+@Suite("The log records trouble")
+struct TroubleTests {
+  private func troubles(_ world: World) -> [TroubleEvent] {
+    world.history.compactMap {
+      if case .trouble(let event) = $0.envelope.event { event } else { nil }
+    }
+  }
+
+  private func answers(_ world: World, at times: UInt64...) -> [String] {
+    var answers: [String] = []
+    world.replayPast(at: times.map { NodeClock.wall(at: $0) }) { answers.append($1.answer) }
+    return answers
+  }
+
+  @Test("A healthy cluster appends nothing, and a handover only its election")
+  func healthy() throws {
+    let script = try ScriptedWorld(seed: 1, size: 3)
+    let world = script.world
+    let count = world.history.count
+    world.run(for: 120 * second)
+    world.handOver(try script.leader())
+    world.run(for: 30 * second)
+    let events = world.history[count...].map(\.envelope.event)
+    guard case .leaderElected(let elected)? = events.first else {
+      Issue.record("there was no election: \(events)")
+      return
+    }
+    #expect(events.count == 1 && elected.cause == .handover)
+    #expect(answers(world, at: 100 * second) == ["yes"])
+  }
+
+  @Test("A dead leader's trouble begins with its death, and ends with its return", arguments: 1...3)
+  func deadLeader(seed: UInt64) throws {
+    let script = try ScriptedWorld(seed: seed, size: 3)
+    let world = script.world
+    world.run(for: 30 * second)
+    let (leader, death) = (try script.leader(), world.now)
+    world.kill(leader)
+    world.run(for: 40 * second)
+    world.restart(leader)
+    world.run(for: 30 * second)
+    guard case .ended(let trouble, let end)? = troubles(world).last else {
+      Issue.record("no trouble has ended: \(troubles(world))")
+      return
+    }
+    #expect(troubles(world).count == 2 && trouble.node == leader.id && trouble.fitness == .silent)
+    // The clocks are up to 2 s off.
+    #expect((trouble.since - NodeClock.wall(at: death)).magnitude < .seconds(4))
+    #expect((end - trouble.since - .seconds(40)).magnitude < .seconds(4))
+    #expect(
+      answers(world, at: death - 10 * second, death + 5 * second, world.now) == [
+        "yes", "no", "yes",
+      ])
+  }
+
+  @Test(
+    "An outage is recorded afterwards, and is unknown if no server saw it begin", arguments: [2, 3])
+  func outage(killed: Int) throws {
+    let script = try ScriptedWorld(seed: 1, size: 3)
+    let world = script.world
+    world.run(for: 60 * second)
+    let begin = world.now
+    for node in world.nodes.prefix(killed) { world.kill(node) }
+    world.run(for: 60 * second)
+    world.heal()
+    world.run(for: 30 * second)
+    let conditions = troubles(world).map(\.trouble.key.condition).sorted()
+    let witnesses = killed == 2 ? [Trouble.noLeader] : [Trouble.crashed]
+    #expect(conditions == [Trouble.crashed, Trouble.crashed] + witnesses)
+    #expect(
+      answers(world, at: begin - 20 * second, begin + 30 * second, world.now)
+        == (killed == 2 ? ["yes", "no", "yes"] : ["unknown", "unknown", "yes"]))
+    world.checkPast()
+    #expect(world.violation == nil)
+  }
+
+  @Test("A node that takes its start for its last contact makes the past look better")
+  func plantedBug() {
+    var options = WorldOptions(seed: 1)
+    options.plantedBug = .datesContactAtStart
+    let world = World(options)
+    world.run(for: 5 * second)
+    world.kill(world.nodes[0])
+    world.run(for: 30 * second)
+    world.heal()
+    world.run(for: 5 * second)
+    world.checkPast()
+    #expect(world.violation?.invariant == .honestPast)
+  }
+
+  @Test("Conditions that flap append few events, which say that they are summaries")
+  func flapping() throws {
+    let script = try ScriptedWorld(seed: 1)
+    let world = script.world
+    let leader = try script.leader()
+    world.run(for: 60 * second)
+    for round in 0..<30 {
+      let alerts = (0..<20).map { number in
+        Alert(
+          "site", of: "site-\(number == 0 ? 0 : round * 20 + number)", text: "it fails", fix: "")
+      }
+      world.post(.alerts(alerts), to: leader)
+      world.run(for: 15 * second)
+      world.post(.alerts([]), to: leader)
+      world.run(for: 14 * second)
+    }
+    #expect(troubles(world).count < 50)
+    let open = world.truth.troubles.open.map(\.trouble)
+    #expect(open.map(\.key.subject).sorted() == [Trouble.many, "site-0"])
+    #expect(open.filter(\.isSummary) == open)
+    world.run(for: 610 * second)
+    #expect(world.truth.troubles.open.isEmpty)
+  }
+}
