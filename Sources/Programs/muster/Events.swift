@@ -1,4 +1,3 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import EventHistory
@@ -18,7 +17,7 @@ struct Events: AsyncParsableCommand {
 
         muster events --since 1h
         muster events -15m..
-        muster events --node n2 --type role.assigned
+        muster events --node n2 --type role.assigned --type leader
         muster events --graph -n 50
       """)
 
@@ -30,10 +29,11 @@ struct Events: AsyncParsableCommand {
   @Option(name: formatNames(), help: "A table, or one JSON object a line.")
   var format = TextOrJSON.pretty
   @Option(
-    help: ArgumentHelp("Only this type, like node.joined, or kind, like node.", valueName: "type"),
+    help: ArgumentHelp(
+      "Only this type, like node.joined, or kind, like node. May be repeated.", valueName: "type"),
     completion: .list(EventType.allCases.map(\.name)),
-    transform: { try EventFilter.validatedType($0) })
-  var type: String?
+    transform: { try EventFilter.types(named: $0) })
+  var type: [Set<EventType>] = []
   @Option(help: ArgumentHelp("Only events about this node.", valueName: "name"), completion: .nodes)
   var node: String?
   @Option(
@@ -81,7 +81,7 @@ struct Events: AsyncParsableCommand {
 
   private func show(_ reader: HistoryReader) async throws {
     let history = reader.history
-    var filter = EventFilter(type: type, node: node, actor: actor)
+    var filter = EventFilter(types: Set(type.joined()), node: node, actor: actor)
     if let range { (filter.from, filter.to) = try reader.indexes(range) }
     if since != nil || until != nil {
       let (low, high) = try reader.indexes(
@@ -130,39 +130,16 @@ struct Events: AsyncParsableCommand {
     if follow { try await follow(reader, &eventReader, filter, text) }
   }
 
-  /// Prints new events, each once, by index; continues while the agent restarts.
+  /// Prints new events, each once.
   private func follow(
     _ reader: HistoryReader, _ eventReader: inout EventReader, _ filter: EventFilter,
     _ text: EventText
   ) async throws {
-    let client = origin.agent.client
-    var last = reader.history.head
-    while true {
-      var applied: UInt64?
-      do {
-        let position = try await client.call(
-          API.log.with(.after, last).with(.wait, 30), timeout: .seconds(40))
-        guard position.cluster == reader.history.source.cluster.description else {
-          Terminal.note(
-            "this node is in another cluster now (\(position.cluster)); the history of "
-              + "\(reader.history.source.cluster) ends here at index \(last)")
-          return
-        }
-        applied = position.applied
-      } catch is NotRunning {
-        try await ContinuousClock().sleep(for: .milliseconds(250))
-      } catch let error as APIError where error.exitCode == .timedOut {
-        try await ContinuousClock().sleep(for: .milliseconds(250))
-      }
-      let history = reader.refreshed(applied: applied)
-      guard history.head > last else {
-        try await ContinuousClock().sleep(for: .milliseconds(10))
-        continue
-      }
+    var follower = try LogFollower(origin.agent.directory, after: reader, note: Terminal.note)
+    while let (history, from) = try await follower.next() {
       var more = filter
-      more.from = max(filter.from, last + 1)
+      more.from = max(filter.from, from)
       try eventReader.lines(more, of: history) { Terminal.out(text.line($0)) }
-      last = history.head
     }
   }
 

@@ -99,7 +99,7 @@ struct AtOption: ParsableArguments {
 }
 
 extension Selector {
-  /// Parses an argument; a time of day without a zone is local.
+  /// Parses an argument; a time without a zone is local.
   init(typed text: String) throws { try self.init(Muster.unescapedTime(text), zone: Terminal.zone) }
 }
 
@@ -108,7 +108,7 @@ extension SelectorRange {
 }
 
 extension HistoryReader {
-  /// Returns the index selected. Says on standard error how a time of day was understood.
+  /// Returns the index selected. Says on standard error how a time was understood.
   func index(_ selector: Selector) throws -> UInt64 {
     noteInterpretation(selector)
     return try selector.index(in: history, now: now)

@@ -80,22 +80,12 @@ extension Timestamp {
   /// Parses a moment of the past, as the commands about the log do.
   /// - Parameter forms: what a wrong one is told.
   init(typed text: String, forms: String = Self.forms) throws {
-    var hint = ""
-    do {
-      if let time = try Selector(typed: text).moment(now: .now), time >= .epoch {
-        self = time
-        return
-      }
-    } catch {
-      // The error says which zone to add.
-      if Self.needsZone(Muster.unescapedTime(text)) { hint = ". \(error)" }
-    }
-    throw ValidationError("that is not \(forms)" + hint)
-  }
-
-  /// Returns whether a text that was refused is a date or a time of day that only lacks its zone.
-  private static func needsZone(_ text: String) -> Bool {
-    lacksZone(text) || (try? Selector(text, zone: 0)) != nil
+    // The errors of a selector name forms that only the log has.
+    guard let selector = try? Selector(typed: text), let time = selector.moment(now: .now),
+      time >= .epoch
+    else { throw ValidationError("that is not \(forms)") }
+    if let note = selector.interpretationNote(now: .now) { Terminal.note(note) }
+    self = time
   }
 }
 

@@ -18,7 +18,7 @@ struct Show: AsyncParsableCommand {
   @Argument(
     help: ArgumentHelp("Which: \(Selector.forms).", valueName: "moment"),
     transform: { try Selector(typed: $0) })
-  var selector = Selector.head(back: 0)
+  var selector = Selector.head
 
   func run() async throws {
     let reader = try await origin.withReader { reader in

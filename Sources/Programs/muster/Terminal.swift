@@ -52,11 +52,12 @@ enum Terminal {
     }
   }
 
-  /// The minutes by which local time is ahead of UTC.
-  static var zone: Int {
-    var now = time(nil)
+  /// The time zone of this machine, or the one that `TZ` names.
+  static let zone = LocalZone { moment in
+    var seconds = time_t(moment.seconds)
     var local = tm()
-    return localtime_r(&now, &local) == nil ? 0 : local.tm_gmtoff / 60
+    guard localtime_r(&seconds, &local) != nil else { return (.zero, "UTC") }
+    return (.seconds(local.tm_gmtoff), local.tm_zone.map { String(cString: $0) } ?? "")
   }
 
   /// Writes results to standard output.

@@ -1,16 +1,17 @@
 // Checks the argument of `--type`.
 
-import Membership
+package import Membership
 import PlainText
 
 extension EventFilter {
-  /// Returns `text` if it is an event type (`node.joined`) or the first part of one (`node`).
+  /// Returns the type with a name (`node.joined`), or all types of a kind (`node`).
   /// - Throws: `HistoryQueryError` with the nearest types.
-  package static func validatedType(_ text: String) throws(HistoryQueryError) -> String {
+  package static func types(named text: String) throws(HistoryQueryError) -> Set<EventType> {
+    let found = EventType.allCases.filter { $0.name == text || $0.name.hasPrefix(text + ".") }
+    guard found.isEmpty else { return Set(found) }
     let types = EventType.allCases.map(\.name)
     let kinds = Set(types.map { String($0.prefix { $0 != "." }) }).sorted()
     let all = types + kinds
-    if all.contains(text) { return text }
     let ranked = nearest(text, in: all)
     let kind = text.lowercased().prefix { $0 != "." }
     let near =

@@ -1,15 +1,15 @@
 // Selects events by index, type, node, actor and time.
 
 package import Basics
-import Membership
+package import Membership
 
 /// A range of indexes and further conditions; an event matches if all hold.
 package struct EventFilter: Hashable, Sendable {
   /// The first and the last index.
   package var from: UInt64
   package var to: UInt64
-  /// A type, such as `node.joined`, or the first part of one, such as `node`.
-  package var type: String?
+  /// The types that match; all if it is empty.
+  package var types: Set<EventType>
   /// A node that the event is about, by name or id, in lower case as names are recorded.
   package var node: String?
   /// The whole actor (`root@n1`), the part before or after the `@`, or an invitation's id.
@@ -21,12 +21,12 @@ package struct EventFilter: Hashable, Sendable {
   var indexes: Set<UInt64>?
 
   package init(
-    from: UInt64 = 1, to: UInt64 = .max, type: String? = nil, node: String? = nil,
+    from: UInt64 = 1, to: UInt64 = .max, types: Set<EventType> = [], node: String? = nil,
     actor: String? = nil, since: Timestamp? = nil, until: Timestamp? = nil
   ) {
     self.from = from
     self.to = to
-    self.type = type
+    self.types = types
     self.node = node?.lowercased()
     self.actor = actor
     self.since = since
@@ -35,7 +35,7 @@ package struct EventFilter: Hashable, Sendable {
 
   /// Whether every event in the range matches.
   var matchesAll: Bool {
-    type == nil && node == nil && actor == nil && since == nil && until == nil && indexes == nil
+    types.isEmpty && node == nil && actor == nil && since == nil && until == nil && indexes == nil
   }
 
   /// Whether an event matches. The states around it provide the names of nodes.
@@ -45,10 +45,7 @@ package struct EventFilter: Hashable, Sendable {
     if let indexes, !indexes.contains(recorded.index) { return false }
     if let since, envelope.time < since { return false }
     if let until, envelope.time > until { return false }
-    if let type {
-      let name = envelope.event.type.name
-      guard name == type || name.hasPrefix(type + ".") else { return false }
-    }
+    if !types.isEmpty, !types.contains(envelope.event.type) { return false }
     if let actor = actor?.lowercased() {
       let name = NodeID(envelope.actor).map { after.name(of: $0) }
       let recorded = envelope.actor.lowercased()

@@ -5,64 +5,66 @@ package import Membership
 import PlainText
 
 /// A moment of history as it was typed.
-package enum Selector: Hashable, Sendable {
+package enum Selector: Sendable {
   case index(UInt64)
-  /// That many events before the last one.
-  case head(back: UInt64)
+  case head
   case time(Timestamp)
   /// That long ago.
   case ago(Duration)
-  /// A time of day, as the time since midnight: today's or, if that is in the future,
-  /// yesterday's.
-  case timeOfDay(Duration)
+  /// A time that depends on the current date or on the local time zone.
+  case calendar(CalendarTime)
   /// `id:` and the beginning of a command id.
   case command(String)
   /// `last:` and an event type, or the first part of one.
   case newest(String)
+  /// That many events before another moment, which was typed as `text`.
+  indirect case before(Selector, count: UInt64, text: String)
 
   /// The accepted forms.
   package static let forms =
-    "an index (1042), HEAD, HEAD~5, a time (2026-10-24T03:12Z, or with an offset like +02:00), "
-    + "a time of today or yesterday (03:12Z), how long ago (-15m), id:COMMAND or last:TYPE"
+    "an index (1042), HEAD, a local time (03:12, today, \"2026-10-24 03:12:07\"), one with its "
+    + "zone (2026-10-24T03:12Z), how long ago (-15m), id:COMMAND or last:TYPE; with ~5 after it "
+    + "five events earlier, and with ^ one"
 
   /// Parses what was typed.
-  /// - Parameter zone: the offset of the local time zone from UTC, in minutes. If it is not 0, a
-  ///   time of day must name its zone.
+  /// - Parameter zone: the zone of a time that names none.
   /// - Throws: `HistoryQueryError` with the accepted forms.
-  package init(_ text: String, zone: Int = 0) throws(HistoryQueryError) {
-    let upper = text.uppercased()
-    if upper == "HEAD" || upper == "@" {
-      self = .head(back: 0)
-    } else if upper.hasPrefix("HEAD~"), let back = Self.number(text.dropFirst(5)) {
-      self = .head(back: back)
-    } else if let index = Self.number(text) {
+  package init(_ text: String, zone: LocalZone = .utc) throws(HistoryQueryError) {
+    let base = String(text.prefix { !"~^".contains($0) })
+    guard let selector = try Self.parse(base, zone),
+      let count = Self.stepsBack(text.dropFirst(base.count))
+    else { throw HistoryQueryError("\(quoted(text)) names no moment; it can be \(Self.forms)") }
+    self = count == 0 ? selector : .before(selector, count: count, text: base)
+  }
+
+  private static func parse(_ text: String, _ zone: LocalZone) throws(HistoryQueryError)
+    -> Selector?
+  {
+    if text.uppercased() == "HEAD" || text == "@" { return .head }
+    if let index = number(text) {
       guard index > 0 else { throw HistoryQueryError("history begins at index 1") }
-      self = .index(index)
-    } else if text.hasPrefix("id:"), text.utf8.count > 5 {
-      self = .command(text.dropFirst(3).lowercased())
-    } else if text.hasPrefix("last:") {
-      self = .newest(String(text.dropFirst(5)))
-    } else if let time = Timestamp(rfc3339: text) {
-      self = .time(time)
-    } else if Timestamp.lacksZone(text) {
-      let time = text.count <= 10 ? text + "T00:00" : text
-      throw HistoryQueryError(
-        "\"\(text)\" is ambiguous: it does not say in which time zone. Write \(time)Z "
-          + "for UTC, or an offset like +02:00 instead of the Z")
-    } else if let seconds = Self.ago(text) {
-      self = .ago(.seconds(seconds))
-    } else if let time = Self.clock(text) {
-      self = .timeOfDay(time)
-    } else if Self.clock(text + "Z") != nil {
-      guard zone == 0 else {
-        throw HistoryQueryError(
-          "\"\(text)\" is ambiguous: history uses UTC, and the local time zone differs. Write "
-            + "\(text)Z for UTC or \(text)\(Self.offset(zone)) for local time")
-      }
-      try self.init(text + "Z")
-    } else {
-      throw HistoryQueryError("\(quoted(text)) names no moment; it can be \(Self.forms)")
+      return .index(index)
     }
+    if text.hasPrefix("id:"), text.utf8.count > 5 {
+      return .command(text.dropFirst(3).lowercased())
+    }
+    if text.hasPrefix("last:") { return .newest(String(text.dropFirst(5))) }
+    if let time = Timestamp(rfc3339: text) ?? unixTime(text) { return .time(time) }
+    if let seconds = ago(text) { return .ago(.seconds(seconds)) }
+    return try CalendarTime(text, in: zone).map(Selector.calendar)
+  }
+
+  /// Parses any series of `^`, `~` and `~N` as a number of events.
+  private static func stepsBack(_ text: Substring) -> UInt64? {
+    var rest = text
+    var sum: UInt64 = 0
+    while let mark = rest.popFirst() {
+      let digits = rest.prefix { !"~^".contains($0) }
+      rest = rest.dropFirst(digits.count)
+      guard let count = digits.isEmpty ? 1 : mark == "~" ? number(digits) : nil else { return nil }
+      sum += min(count, .max - sum)
+    }
+    return sum
   }
 
   /// Parses a number. One that is too large becomes the maximum, which is after every history.
@@ -71,56 +73,67 @@ package enum Selector: Hashable, Sendable {
     return UInt64(text) ?? .max
   }
 
-  /// Parses a time of day (`03:12Z`, `3:12:05+02:00`) as the time since midnight in UTC.
-  private static func clock(_ text: String) -> Duration? {
-    let digits = text.dropFirst().first == ":" ? "0" + text : text
-    return Timestamp(rfc3339: "1970-01-02T" + digits)?.timeOfDay
+  /// Parses `@` and the seconds since 1970, with or without a fraction.
+  private static func unixTime(_ text: String) -> Timestamp? {
+    let parts = text.dropFirst().split(separator: ".", omittingEmptySubsequences: false)
+    guard text.hasPrefix("@"), parts.count <= 2, let seconds = number(parts[0]),
+      let milliseconds = number((parts.dropFirst().joined() + "000").prefix(3))
+    else { return nil }
+    return Timestamp(seconds: Int64(clamping: seconds)) + .milliseconds(milliseconds)
   }
 
-  /// Formats an offset from UTC, like `+02:00`.
-  private static func offset(_ minutes: Int) -> String {
-    func padded(_ number: Int) -> String { (number < 10 ? "0" : "") + "\(number)" }
-    return (minutes < 0 ? "-" : "+") + padded(abs(minutes) / 60) + ":" + padded(abs(minutes) % 60)
-  }
+  /// The units of time as systemd names them, with their seconds.
+  private static let units: [(names: [Substring], seconds: Int64)] = [
+    (["s", "sec", "second", "seconds"], 1), (["m", "min", "minute", "minutes"], 60),
+    (["h", "hr", "hour", "hours"], 3600), (["d", "day", "days"], 86_400),
+    (["w", "week", "weeks"], 604_800),
+  ]
 
-  /// Parses `-15m`, `15m`, `now-15m` or `1h30m` as seconds. An overflow becomes the maximum.
+  /// Parses `now`, `-15m`, `15m`, `now-15m`, `1h30m` or `2 days ago` as seconds. An overflow
+  /// becomes the maximum.
   private static func ago(_ text: String) -> Int64? {
-    var rest = text[...]
-    if rest.hasPrefix("now") { rest = rest.dropFirst(3) }
-    if rest.hasPrefix("-") { rest = rest.dropFirst() }
+    if text == "now" { return 0 }
+    var rest = text.trimmingPrefix("now").trimmingPrefix("-")
+    if rest.hasSuffix(" ago") { rest = rest.dropLast(4) }
     var sum: Int64 = 0
-    var number: Int64?
-    var hasUnit = false
-    for character in rest {
-      if let digit = character.wholeNumberValue, character.isASCII {
-        number = min((number ?? 0) * 10 + Int64(digit), Int64.max / 1_000_000)
-      } else {
-        let unit = TypedValue.durationUnits.first { $0.letter == character }
-        guard let unit, let count = number else { return nil }
-        sum = Int64(clamping: Int128(sum) + Int128(count) * Int128(unit.seconds))
-        number = nil
-        hasUnit = true
-      }
-    }
-    return hasUnit && number == nil ? sum : nil
+    repeat {
+      let digits = rest.prefix(while: \.isNumber)
+      rest = rest.dropFirst(digits.count).trimmingPrefix(" ")
+      let name = rest.prefix(while: \.isLetter)
+      rest = rest.dropFirst(name.count).trimmingPrefix(" ")
+      guard let count = number(digits), let unit = units.first(where: { $0.names.contains(name) })
+      else { return nil }
+      sum = Int64(clamping: Int128(sum) + Int128(count) * Int128(unit.seconds))
+    } while !rest.isEmpty
+    return sum
   }
 
   /// Returns the selected time; nil if the selector is not a time.
   package func moment(now: Timestamp) -> Timestamp? {
     switch self {
-    case .index, .head, .command, .newest: return nil
-    case .time(let time): return time
-    case .ago(let age): return now - age
-    case .timeOfDay(let time):
-      let today = now - now.timeOfDay + time
-      return today <= now ? today : today - .seconds(86_400)
+    case .index, .head, .command, .newest, .before: nil
+    case .time(let time): time
+    case .ago(let age): now - age
+    case .calendar(let time): time.moment(now: now)
     }
   }
 
-  /// Returns a note about the moment for which a time of day was taken; nil for other selectors.
+  /// Returns a note about the moment for which a time was taken; nil if there is no doubt.
   package func interpretationNote(now: Timestamp) -> String? {
-    guard case .timeOfDay = self, let moment = moment(now: now) else { return nil }
-    return "the time of day is taken as \(moment.rfc3339)"
+    switch self {
+    case .calendar(let time): "the time is taken as \(time.moment(now: now).rfc3339)"
+    case .before(let base, _, _): base.interpretationNote(now: now)
+    default: nil
+    }
+  }
+
+  /// Whether it selects the same event when events are added.
+  fileprivate var isFixed: Bool {
+    switch self {
+    case .head, .newest: false
+    case .before(let base, _, _): base.isFixed
+    default: true
+    }
   }
 
   /// Which event a time selects: the last one at or before it, or the first one at or after it.
@@ -135,13 +148,15 @@ package enum Selector: Hashable, Sendable {
   ) throws -> UInt64 {
     switch self {
     case .index(let index): return try validated(index, history)
-    case .head(let back):
-      guard back < history.head, history.head - back >= history.first else {
+    case .head: return try validated(history.head, history)
+    case .before(let base, let count, let text):
+      let index = try base.index(in: history, now: now)
+      guard count <= index - history.first else {
         throw try beforeHistoryError(
-          history, back == .max ? "a place that far back" : "HEAD~\(back)")
+          history, count == .max ? "a place that far back" : "\(text)~\(count)")
       }
-      return history.head - back
-    case .time, .ago, .timeOfDay:
+      return index - count
+    case .time, .ago, .calendar:
       return try resolve(moment(now: now) ?? now, history, now: now, side)
     case .command(let prefix):
       guard
@@ -151,9 +166,8 @@ package enum Selector: Hashable, Sendable {
       else { throw HistoryQueryError("no event here has a command id that begins with \(prefix)") }
       return found.index
     case .newest(let type):
-      let types = EventType.allCases.filter { $0.name == type || $0.name.hasPrefix(type + ".") }
-      if types.isEmpty { _ = try EventFilter.validatedType(type) }
-      guard let found = try history.last(atOrBefore: history.head, types: Set(types))
+      let types = try EventFilter.types(named: type)
+      guard let found = try history.last(atOrBefore: history.head, types: types)
       else { throw HistoryQueryError("no event here is of type \(quoted(type))") }
       return found.index
     }
@@ -199,9 +213,6 @@ package enum Selector: Hashable, Sendable {
 }
 
 extension Timestamp {
-  /// The time since midnight in UTC.
-  fileprivate var timeOfDay: Duration { .milliseconds(milliseconds % 86_400_000) }
-
   fileprivate var next: Timestamp {
     Timestamp(milliseconds: milliseconds == .max ? .max : milliseconds + 1)
   }
@@ -232,7 +243,7 @@ extension EventHistory {
 }
 
 /// `A..B`, `A..`, `..B` or a single selector.
-package struct SelectorRange: Hashable, Sendable {
+package struct SelectorRange: Sendable {
   package var from: Selector?
   package var to: Selector?
   /// Whether a single selector was typed.
@@ -240,8 +251,8 @@ package struct SelectorRange: Hashable, Sendable {
   /// The range with its ends swapped, as it is typed.
   private var reversed: String
 
-  /// - Parameter zone: the offset from UTC, as for `Selector`.
-  package init(_ text: String, zone: Int = 0) throws(HistoryQueryError) {
+  /// - Parameter zone: the zone of a time that names none.
+  package init(_ text: String, zone: LocalZone = .utc) throws(HistoryQueryError) {
     guard let dots = text.firstRange(of: "..") else {
       self.init(from: try Selector(text, zone: zone), to: nil, reversed: "")
       to = from
@@ -264,12 +275,7 @@ package struct SelectorRange: Hashable, Sendable {
   }
 
   /// Whether the end of the range stays the same when events are added.
-  package var hasFixedEnd: Bool {
-    switch to {
-    case nil, .head, .newest: false
-    default: true
-    }
-  }
+  package var hasFixedEnd: Bool { to?.isFixed ?? false }
 
   /// Returns the selected indexes, both inclusive. If no event is in the range, `lower` is above
   /// `upper`.

@@ -6,7 +6,7 @@ import Membership
 extension Timestamp {
   /// Parses RFC 3339: `2026-10-24T03:12:00Z` or with an offset like `+02:00`, with or without
   /// seconds and a fraction, `T` or a space between. Returns nil for anything else, such as a time
-  /// without a time zone (`lacksZone`).
+  /// without a time zone.
   package init?(rfc3339 text: some StringProtocol) {
     var rest = Array(text.utf8)[...]
     func number(_ digits: Int, _ range: ClosedRange<Int64>) -> Int64? {
@@ -50,11 +50,6 @@ extension Timestamp {
     }
     guard rest.isEmpty else { return nil }
     self.init(milliseconds: milliseconds)
-  }
-
-  /// Whether a text is a date, or a date and a time, without a time zone.
-  package static func lacksZone(_ text: String) -> Bool {
-    Timestamp(rfc3339: text + "Z") != nil || Timestamp(rfc3339: text + "T00:00Z") != nil
   }
 }
 

@@ -84,6 +84,23 @@ extension Program {
       }
     }
 
+    @Test("events --follow goes on through a recovery, on the new voter and on its follower")
+    func followRecovery() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(4)
+        let followers = try nodes[2...].map { try $0.startCommand("events", "-f", "-o", "json") }
+        defer { for follower in followers { kill(follower.id, SIGKILL) } }
+        try await eventually("both follow") { followers.allSatisfy { !$0.out.isEmpty } }
+        for node in nodes[..<2] { node.kill() }
+        try await eventually("n3 recovers") { try await nodes[2].run("recover", "--yes").code == 0 }
+        try await nodes[2].succeed("add-node")
+        try await eventually("both have printed all events") {
+          let all = try await nodes[2].succeed("events", "-o", "json")
+          return all.contains("cluster.recovered") && followers.allSatisfy { $0.out == all }
+        }
+      }
+    }
+
     @Test("Commands that write a file neither overwrite nor remove an existing one")
     func existing() async throws {
       try await withSandbox { sandbox in
@@ -164,9 +181,12 @@ extension Program {
         }
         let now = clock(String(first.prefix(19)) + "Z")
         let taken = try await ask(["events", "--since", now])
-        #expect(taken.code == 0 && taken.err.contains("the time of day is taken as 20"), "\(taken)")
-        let unclear = try await ask(["show", now], "UTC-2")
-        #expect(unclear.code == 2 && unclear.err.contains("ambiguous"), "\(unclear)")
+        #expect(taken.code == 0 && taken.err.contains("the time is taken as 20"), "\(taken)")
+        let local = try await ask(["events", "--since", "2020-01-01 03:12:07"], "UTC-2")
+        #expect(local.code == 0 && local.err.contains("as 2020-01-01T01:12:07Z"), "\(local)")
+        let two = try await ask(["events", "--type", "cluster", "--type", "node.joined"]).out
+        #expect(two.contains("cluster.formed") && two.contains("node.joined"), "\(two)")
+        #expect(!two.contains("leader.elected"), "\(two)")
         for arguments in [["events", "-1h.."], ["events", "-1h..-0s"], ["events", "\(now)Z.."]] {
           let found = try await ask(arguments)
           #expect(found.code == 0 && found.out.contains("cluster.formed"), "\(arguments): \(found)")

@@ -155,7 +155,7 @@ struct RoleHistoryTests {
   @Test("Why of a MicroK8s worker includes its certificates")
   func certificates() throws {
     let story = try withMicroK8s()
-    let issued = try story.history.lines(EventFilter(type: "certificate.issued"))
+    let issued = try story.history.lines(EventFilter(types: [.certificateIssued]))
     let why = try Why(story.history, "n6", at: story.history.head)
     let told = why.chain.filter { step in issued.contains { $0.recorded == step.line.recorded } }
     #expect(issued.count == 2 && told.count == 2)
@@ -168,13 +168,13 @@ struct RoleHistoryTests {
   @Test("An unknown event type is refused with the nearest ones")
   func types() throws {
     for type in EventType.allCases {
-      #expect(try EventFilter.validatedType(type.name) == type.name)
+      #expect(try EventFilter.types(named: type.name) == [type])
       let kind = String(type.name.prefix { $0 != "." })
-      #expect(try EventFilter.validatedType(kind) == kind)
+      #expect(try EventFilter.types(named: kind).contains(type))
       // A typing error leads back to the right type.
       for wrong in [type.name.dropLast(), type.name.dropFirst(), (type.name + "s")[...]] {
         do {
-          _ = try EventFilter.validatedType(String(wrong))
+          _ = try EventFilter.types(named: String(wrong))
           Issue.record("\(wrong) is taken")
         } catch {
           #expect(error.exitCode == .usage && "\(error)".contains(type.name), "\(error)")
@@ -182,7 +182,7 @@ struct RoleHistoryTests {
       }
     }
     for wrong in ["node.nope", "", ".", "node.", "no de", String(repeating: "ä", count: 10_000)] {
-      #expect(throws: HistoryQueryError.self) { try EventFilter.validatedType(wrong) }
+      #expect(throws: HistoryQueryError.self) { try EventFilter.types(named: wrong) }
     }
   }
 }

@@ -28,7 +28,7 @@ import Testing
     #expect(try index("3:12:04", story) == 5)
     #expect(try index("05:12:04+02:00", story) == 5)
     #expect(try index("last:cluster", story) == 1)
-    let joined = try story.history.lines(EventFilter(type: "node.joined")).last
+    let joined = try story.history.lines(EventFilter(types: [.nodeJoined])).last
     #expect(try index("last:node.joined", story) == joined?.recorded.index)
     let command = try story.history.event(at: 9).envelope.command.description
     #expect(try index("id:" + command, story) <= 9)
@@ -67,12 +67,50 @@ import Testing
       #expect(selector.interpretationNote(now: story.now)?.hasSuffix(moment) == true)
     }
     #expect(try Selector("-15m").interpretationNote(now: story.now) == nil)
-    #expect(try Selector("03:12Z", zone: 120).moment(now: story.now) != nil)
-    let error = #expect(throws: HistoryQueryError.self) { try Selector("03:12", zone: 120) }
-    for word in ["ambiguous", "03:12Z", "03:12+02:00"] {
-      #expect(error?.description.contains(word) == true, "\(error?.description ?? "")")
-    }
     #expect(throws: HistoryQueryError.self) { try Selector("24:00") }
+  }
+
+  @Test("A suffix goes back from any moment, as in git")
+  func ancestors() throws {
+    let story = try HistoryBuilder.sample()
+    for base in ["HEAD", "9", "last:node.joined", "03:12:08"] {
+      for (suffix, count) in [("^", 1), ("~", 1), ("~0", 0), ("^^", 2), ("~2^~3", 6)] {
+        #expect(try index(base + suffix, story) == index(base, story) - UInt64(count))
+      }
+    }
+    #expect(try SelectorRange("..9^").hasFixedEnd)
+    #expect(try !SelectorRange("..last:node~1").hasFixedEnd)
+  }
+
+  /// Central Europe around 2026-10-25T01:00Z, when its clocks go back by an hour.
+  private static let berlin = LocalZone {
+    $0.seconds < 1_792_890_000 ? (.seconds(7200), "CEST") : (.seconds(3600), "CET")
+  }
+
+  @Test(
+    "Times are read as journalctl takes and prints them, with the offset of their own day",
+    arguments: [
+      ("now", "10-26T23:30:00"), ("today", "10-26T23:00:00"), ("yesterday", "10-25T23:00:00"),
+      ("yesterday 22:00", "10-26T21:00:00"), ("today UTC", "10-26T00:00:00"),
+      ("00:10", "10-26T23:10:00"), ("3:12", "10-26T02:12:00"), ("2026-10-24", "10-23T22:00:00"),
+      ("2026-10-24 03:12:07", "10-24T01:12:07"), ("2026-10-26T03:12", "10-26T02:12:00"),
+      ("2026-10-25 02:30", "10-25T00:30:00"), ("2026-10-25 02:30 CET", "10-25T01:30:00"),
+      ("Sat 2026-10-24 03:12:07 CEST", "10-24T01:12:07"), ("Oct 04 03:12:07", "10-04T01:12:07"),
+      ("Oct  4 03:12:07.123456", "10-04T01:12:07"), ("2026-10-24 03:12 UTC", "10-24T03:12:00"),
+      ("2026-10-24T03:12:07-0330", "10-24T06:42:07"), ("2026-10-24 03:12 +05", "10-23T22:12:00"),
+      ("@1792890000.5", "10-25T01:00:00"), ("2 days ago", "10-24T23:30:00"),
+      ("-1h 30min", "10-26T22:00:00"), ("1w", "10-19T23:30:00"),
+    ])
+  func journal(_ text: String, _ meant: String) throws {
+    let now = try #require(Timestamp(rfc3339: "2026-10-26T23:30Z"))
+    #expect(try Selector(text, zone: Self.berlin).moment(now: now)?.rfc3339 == "2026-\(meant)Z")
+  }
+
+  @Test("A date without a year is the last one that has been")
+  func withoutYear() throws {
+    let now = try #require(Timestamp(rfc3339: "2027-01-04T12:00Z"))
+    #expect(try Selector("Dec 31 23:00").moment(now: now)?.rfc3339 == "2026-12-31T23:00:00Z")
+    #expect(try Selector("Feb 29").moment(now: now)?.rfc3339 == "2024-02-29T00:00:00Z")
   }
 
   @Test(
@@ -97,7 +135,8 @@ import Testing
       ("HEAD~9223372036854775808", "before history"), ("-999999999h", "begins here at 2026"),
       ("-9999999999999999999999d", "begins here at 2026"),
       ("99999999999999999999999", "after HEAD"),
-      ("99999", "after HEAD"), ("HEAD~500", "before history"),
+      ("99999", "after HEAD"), ("3~3", "3~3 is before history"),
+      ("@99999999999999999999", "future"), ("HEAD~500", "before history"),
       ("2026-10-24T03:11:59Z", "begins here at 2026-10-24T03:12:00Z"),
       ("2027-01-01T00:00Z", "in the future"), ("-2h", "before history"),
       ("last:policy", "no event"), ("last:nothing", "no event"), ("id:ffffffff", "no event"),
@@ -110,12 +149,14 @@ import Testing
   }
 
   @Test(
-    "An invalid or ambiguous moment is refused",
+    "An invalid moment is refused",
     arguments: [
-      ("2026-10-24", "ambiguous"), ("0", "begins at index 1"),
-      ("2026-10-24T03:12", "ambiguous"),
-      ("2026-10-24 03:12:04", "ambiguous"), ("2026-02-30T00:00Z", "names no moment"),
-      ("yesterday", "names no moment"), ("", "names no moment"), ("HEAD~x", "names no moment"),
+      ("0", "begins at index 1"), ("2026-02-30T00:00Z", "names no moment"),
+      ("Mon 2026-10-24 03:12", "is a saturday"), ("2026-10-24 03:12 PST", "write UTC, or"),
+      ("Feb 30", "names no moment"), ("Mon", "names no moment"), ("HEAD^2", "names no moment"),
+      ("~1", "names no moment"), ("@.", "names no moment"), ("t:", "names no moment"),
+      ("03:12 +2", "names no moment"), (" ago", "names no moment"),
+      ("", "names no moment"), ("HEAD~x", "names no moment"),
       ("-5", "names no moment"), ("25:00", "names no moment"),
       ("id:ab", "names no moment"),
     ])

@@ -58,9 +58,11 @@ import Testing
         try history.lines(limit: limit, reversed: true).map(\.document)
           == Array(all.reversed().prefix(limit)))
     }
-    let nodes = try history.lines(EventFilter(type: "node")).map(\.document)
+    let nodes = try history.lines(EventFilter(types: EventFilter.types(named: "node"))).map(
+      \.document)
     #expect(
-      try history.lines(EventFilter(type: "node"), limit: 2).map(\.document)
+      try history.lines(EventFilter(types: EventFilter.types(named: "node")), limit: 2).map(
+        \.document)
         == Array(nodes.suffix(2)))
     #expect(
       try history.lines(EventFilter(from: 5, to: 8)).map(\.document) == Array(all[4..<8]))

@@ -29,7 +29,7 @@ struct EventStream: Sendable {
     self.checkPermission = checkPermission
     filter = EventFilter(
       from: try query.number(.from) ?? (try query.number(.after)).map { $0 &+ 1 } ?? 1,
-      to: try query.number(.to) ?? .max, type: try query[.eventType].map(Self.type),
+      to: try query.number(.to) ?? .max, types: try query[.eventType].map(Self.types) ?? [],
       node: query[.node],
       actor: query[.actor],
       since: try query.number(.since).map { Timestamp(milliseconds: Int64(clamping: $0)) },
@@ -45,9 +45,9 @@ struct EventStream: Sendable {
     limit = Int(clamping: try query.number(.limit) ?? .max)
   }
 
-  private static func type(_ text: String) throws(Failure) -> String {
+  private static func types(_ text: String) throws(Failure) -> Set<EventType> {
     do {
-      return try EventFilter.validatedType(text)
+      return try EventFilter.types(named: text)
     } catch {
       throw Failure("\(error)", error.exitCode)
     }
