@@ -62,7 +62,8 @@ struct Muster: AsyncParsableCommand {
       CommandGroup(
         name: "Event log",
         subcommands: [
-          Events.self, Show.self, Diff.self, BlameCommand.self, WhyCommand.self, Bisect.self,
+          Incidents.self, Events.self, Show.self, Diff.self, BlameCommand.self, WhyCommand.self,
+          Bisect.self,
           Timeline.self, UI.self, ProviderCommand.self, Replay.self, Verify.self, Export.self,
           Import.self,
         ]),
@@ -88,6 +89,7 @@ struct Muster: AsyncParsableCommand {
       upgrade       Take every node to another release of Kubernetes.
       backup        Save the cluster and its volumes.
       undo          Bring back what was deleted or changed.
+      incidents     Show what went wrong, and why.
       doctor        Find the cause of a problem on this machine.
 
     All commands: muster help all      One command: muster help <subcommand>
@@ -100,7 +102,7 @@ struct Muster: AsyncParsableCommand {
   private static func escapedTime(_ argument: String) -> String {
     let isAgo =
       argument.hasPrefix("-") && argument.dropFirst().first?.isNumber == true
-      && (argument.contains("..") || "smhd".contains(argument.last ?? " "))
+      && (argument.contains("..") || argument.last?.isLetter == true)
     return isAgo ? " " + argument : argument
   }
 

@@ -1,6 +1,6 @@
 // A history as one self-contained HTML page: a lane for each node with its roles, a band for fault
-// tolerance, a slider over the index, and a list of events. Each view names the command that prints
-// the same.
+// tolerance, the incidents, a slider over the index, and a list of events. Each view names the
+// command that prints the same.
 //
 // The page is the same in a file and from a running agent, which streams later records to it.
 // Nothing is loaded from elsewhere: the page's content security policy allows only its own script
@@ -50,6 +50,7 @@ package struct TimelinePage: Sendable {
       ("limit", .number(Self.limit)), ("live", .string(live)),
       ("from", .number(all.lowerBound)), ("to", .number(all.upperBound)),
       ("objects", objects),
+      ("incidents", try TimelineIncidents.all(of: history, low...all.upperBound)),
     ])
     policy = Self.policy(connects: live != nil)
     let texts = [

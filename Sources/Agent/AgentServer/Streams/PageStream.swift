@@ -97,6 +97,7 @@ struct PageStream: Sendable {
     var recorder = TimelineRecorder()
     var last = after
     var archived: ArchivePosition?
+    var incidents = TimelineIncidents()
     var datastore = DatastoreCondition()
     var due = MonotonicClock.now()
     // The response has begun, so a refusal can only end the stream.
@@ -117,6 +118,9 @@ struct PageStream: Sendable {
         let batch = try records(history, from: last + 1, &recorder)
         last = batch.last
         try await send(batch.text, to: &writer)
+      }
+      if let changed = try incidents.update(history, at: .now) {
+        try await send("event: incidents\ndata: \(changed.line)\n", to: &writer)
       }
       try await sendObjects(after: &archived, to: &writer)
       await node.appliedState.applied.wait(above: last, timeout: .seconds(2))

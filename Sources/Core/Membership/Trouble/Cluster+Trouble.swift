@@ -35,7 +35,7 @@ extension Cluster {
   }
 
   /// Returns whether an operator's work explains a trouble.
-  private func isPlanned(_ trouble: Trouble) -> Bool {
+  package func isPlanned(_ trouble: Trouble) -> Bool {
     let turn = setup.openRollout.flatMap { $0.isMoving ? $0.position.step?.node : nil }
     guard let id = trouble.node else { return turn != nil }
     return id == turn || id == departure?.node || node(id)?.maintenance != nil

@@ -57,6 +57,8 @@ function takeObjects(update) {
   objects.changes = changes.slice(-objects.limit);
   objects.gaps = update.gaps;
 }
+// An incident has times, too. `to` is null while it is open.
+let incidents = about.incidents;
 const stamp = ms => new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 const local = ms => new Date(ms).toLocaleString(undefined, { timeZoneName: "short" });
 // The digits of the id that distinguish nodes with the same name.
@@ -247,6 +249,7 @@ function legend() {
   entry("unknown", "the log cannot tell", icon => band(icon, [0, -1, true], 1, 13, 15));
   entry("gap", "nothing recorded until an election: no leader for some or all of this time",
     icon => draw(icon, "rect", { class: "gap", x: 1, y: 3, width: 24, height: 12 }));
+  entry("incident", "an incident", icon => draw(icon, "rect", { class: "incident", x: 1, y: 3, width: 24, height: 12 }));
   entry("change", "an object is made or changed", icon => draw(icon, "path", { class: "change", d: "M13 4v10" }));
   entry("deletion", "an object is deleted", icon => draw(icon, "path", { class: "deletion", d: "M13 4v10" }));
   entry("unrecorded", "changes of objects are missing",
@@ -294,12 +297,40 @@ function outage(name, from, to, words) {
   draw(draw(clock, "rect", { ...box, class: name }), "title", {}, text);
   if (wide > 6 * text.length) draw(clock, "text", { class: "in halo", x: at + wide / 2, y: 47 }, text);
 }
+// Returns rows of incidents that do not overlap. The last of five rows takes all the rest.
+function incidentRows() {
+  const rows = [];
+  for (const incident of incidents.filter(i => i.from <= period.to && (i.to ?? Infinity) >= period.from)) {
+    const row = rows.find(row => (row.at(-1).to ?? Infinity) <= incident.from) ?? rows[4];
+    if (row) row.push(incident); else rows.push([incident]);
+  }
+  return rows;
+}
+function drawIncident({ id, from, to, impact, cause }, y) {
+  const at = xOfTime(from), wide = Math.max(2, xOfTime(to ?? Infinity) - at);
+  draw(draw(clock, "rect", { class: "incident", x: at, width: wide, y, height: 16, rx: 2 }), "title", {},
+    `incident ${id}: ${cause}; ${impact}`);
+  const text = [`${id}: ${cause}`, `${id}`].find(text => wide > 6 * text.length + 4);
+  if (text) draw(clock, "text", { class: "in onIncident", x: at + wide / 2, y: y + 12 }, text);
+}
+function listIncidents() {
+  by("trouble").hidden = !incidents.length;
+  by("incidents").replaceChildren(...incidents.map(({ id, from, lasted, impact, cause, endedBy }) => {
+    const line = document.createElement("tr"), link = document.createElement("a");
+    link.href = "#" + id;
+    link.textContent = id;
+    line.insertCell().append(link);
+    for (const text of [stamp(from), lasted, impact, cause, endedBy ?? "-"]) line.insertCell().textContent = text;
+    return line;
+  }));
+  if (incidents.length) command("incidentsCommand", `muster incidents ${incidents.at(-1).id}`);
+}
 function paintClock() {
   if (!scale.width) return;
   choosePeriod();
   const nodes = lanes().filter(node => node.runs.some(isSuspected));
   const gaps = story.events.filter(e => e.g), hasOutages = gaps.length || period.leaderless;
-  const top = hasOutages ? 56 : 34;
+  const rows = incidentRows(), rowsTop = hasOutages ? 56 : 34, top = rowsTop + 20 * rows.length;
   const hasObjects = objects.changes.length + objects.gaps.length > 0;
   const bottom = top + 18 + 20 * (nodes.length + hasObjects), place = index => xOfTime(timeOf(index));
   clock.replaceChildren();
@@ -313,6 +344,8 @@ function paintClock() {
     outage(isOutage ? "lost" : "gap", from, t, isOutage ? "no leader for" : "no leader for up to");
   }
   if (period.leaderless) outage("lost", period.leaderless, period.present, "no leader for");
+  if (rows.length) label(clock, "incidents", rowsTop + 13);
+  rows.forEach((row, k) => row.forEach(incident => drawIncident(incident, rowsTop + 1 + 20 * k)));
   nodes.forEach((node, lane) => {
     label(clock, node.name, top + 14 + 20 * lane, digitsOf(node));
     roles(clock, node, top + 10 + 20 * lane, place);
@@ -635,6 +668,7 @@ function retell() {
 for (const record of JSON.parse(by("records").textContent)) take(record);
 if (about.objects) takeObjects(about.objects);
 recordedVerdict();
+listIncidents();
 retell();
 paint();
 const asked = +location.hash.slice(1);
@@ -708,6 +742,11 @@ if (about.live) {
         painting = true;
         requestAnimationFrame(grown);
       }
+    });
+    source.addEventListener("incidents", event => {
+      incidents = JSON.parse(event.data);
+      listIncidents();
+      if (!painting) paintClock();
     });
     source.addEventListener("pulse", event => {
       heard = now();

@@ -1,0 +1,47 @@
+// The signs of an incident, as its story tells them.
+
+package import Basics
+import Membership
+
+extension Incident {
+  /// The time in which one thing was wrong.
+  package struct Period: Sendable {
+    package var from: Timestamp
+    /// The event that recorded it.
+    package var index: UInt64
+    package var text: String
+    /// Nil while it lasts.
+    package var end: (time: Timestamp, index: UInt64, text: String)?
+  }
+
+  /// Its signs, by their beginnings.
+  package var periods: [Period] {
+    let began = began
+    // A beginning that nobody saw is not before the one that a witness saw.
+    return signs.sorted { (max($0.since, began), $0.index) < (max($1.since, began), $1.index) }
+      .map { sign in
+        Period(
+          from: max(sign.since, began), index: sign.index,
+          text: sign.text + (sign.hasUnknownBeginning ? " (the exact time is unknown)" : ""),
+          end: sign.end.map { ($0.time, $0.index, sign.ending) })
+      }
+  }
+
+  /// Whether one of its signs is about backups.
+  package var isAboutBackups: Bool { signs.contains(where: \.isAboutBackups) }
+}
+
+extension Sign {
+  /// How it ended.
+  fileprivate var ending: String {
+    switch kind {
+    case .machine where type == .clusterRecovered:
+      "the cluster went on without \(trouble.key.subject)"
+    case .machine: "\(subject) \(recovery)"
+    case .outage where condition == Trouble.writes: "writes resumed"
+    case .outage:
+      trouble.node == nil ? "the cluster has a quorum again" : "\(subject) has a leader again"
+    case .alert: "cleared: \(text)"
+    }
+  }
+}

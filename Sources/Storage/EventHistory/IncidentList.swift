@@ -1,0 +1,61 @@
+// What `muster incidents` prints for a period.
+
+package import Basics
+import Membership
+package import PlainText
+package import Projections
+
+/// The incidents of a period, with what the log cannot know about it.
+package struct IncidentList: Sendable {
+  package let incidents: [Incident]
+  /// The number of planned ones that are left out.
+  package let omitted: Int
+  /// Whether servers of the period were too old to record trouble.
+  package let isIncomplete: Bool
+  private let now: Timestamp
+
+  /// - Parameter now: the time up to which the history is known to be complete.
+  package init(
+    _ history: EventHistory, from: Timestamp?, to: Timestamp?, withPlanned: Bool, now: Timestamp
+  ) throws {
+    let all = try history.incidents(from: from, to: to)
+    incidents = all.filter { withPlanned || !$0.isPlanned(at: now) }
+    omitted = all.count - incidents.count
+    let start = try from.map { try history.firstIndex($0) - 1 } ?? 0
+    isIncomplete = try !history.state(at: min(max(start, history.first), history.head))
+      .recordsTrouble
+    self.now = now
+  }
+
+  /// The table; empty if there is no incident.
+  package var text: String {
+    guard !incidents.isEmpty else { return "" }
+    let rows = incidents.map { incident in
+      [
+        "\(incident.id)", incident.began.rfc3339, incident.lasted,
+        incident.impact + (incident.isPlanned(at: now) ? " (planned)" : ""),
+        escapedForDisplay(incident.cause, upTo: Self.causeWidth),
+        incident.endedBy ?? (incident.remainingSymptom == nil ? "-" : "a symptom lasts"),
+      ].map(EventText.printable)
+    }
+    return TextTable(header: ["ID", "BEGAN", "LASTED", "IMPACT", "CAUSE", "ENDED BY"], rows: rows)
+      .render()
+  }
+
+  /// The story has the whole cause.
+  private static let causeWidth = 100
+
+  package var document: JSONValue {
+    .answer([
+      ("asOf", .string(now.rfc3339)), ("complete", .bool(!isIncomplete)),
+      ("incidents", .array(incidents.map { $0.document(at: now) })),
+    ])
+  }
+}
+
+extension Incident {
+  /// Like `4m10s`, `up to 3h` or `open`.
+  var lasted: String {
+    ended.map { (isBeginningExact ? "" : "up to ") + "\(Age(duration(at: $0)))" } ?? "open"
+  }
+}
