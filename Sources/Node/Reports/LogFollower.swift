@@ -7,12 +7,13 @@ package import EventHistory
 import EventLog
 import Membership
 package import NodeFiles
-import Platform
+package import Platform
 
 /// Hands out the new events of a node's log.
 package struct LogFollower {
   private let directory: DataDirectory
   private let note: (String) -> Void
+  private let clock: any ServiceClock
   private let cluster: ClusterID
   private var log: EventLog?
   /// The inode of the open log's `data.mdb`; nil until the follower has opened the log itself.
@@ -23,10 +24,12 @@ package struct LogFollower {
   /// Continues after the history of a reader, and takes over its log.
   /// - Parameter note: gets sentences for the operator.
   package init(
-    _ directory: DataDirectory, after reader: HistoryReader, note: @escaping (String) -> Void
+    _ directory: DataDirectory, after reader: HistoryReader, clock: any ServiceClock,
+    note: @escaping (String) -> Void
   ) throws {
     self.directory = directory
     self.note = note
+    self.clock = clock
     cluster = reader.history.source.cluster
     log = reader.log
     last = try Self.end(of: reader.history)
@@ -52,7 +55,7 @@ package struct LogFollower {
           return (history, from)
         }
       }
-      try await ContinuousClock().sleep(for: .milliseconds(position == nil ? 250 : 10))
+      guard await clock.sleep(.milliseconds(position == nil ? 250 : 10)) else { return nil }
     }
   }
 

@@ -3,6 +3,7 @@ import Basics
 import EventHistory
 import Membership
 import NodeFiles
+import Platform
 import Reports
 
 struct Events: AsyncParsableCommand {
@@ -135,7 +136,8 @@ struct Events: AsyncParsableCommand {
     _ reader: HistoryReader, _ eventReader: inout EventReader, _ filter: EventFilter,
     _ text: EventText
   ) async throws {
-    var follower = try LogFollower(origin.agent.directory, after: reader, note: Terminal.note)
+    var follower = try LogFollower(
+      origin.agent.directory, after: reader, clock: SystemClock(), note: Terminal.note)
     while let (history, from) = try await follower.next() {
       var more = filter
       more.from = max(filter.from, from)
