@@ -55,6 +55,7 @@ package enum EventType: Int, Sendable, CaseIterable {
   case volumeAdvanced = 49
   case troubleBegan = 50
   case troubleEnded = 51
+  case incidentNotified = 52
 
   /// The frozen name, the first event schema that has the type, and what its events may change. A
   /// reserved type has a name and a number, but no schema yet.
@@ -112,6 +113,7 @@ package enum EventType: Int, Sendable, CaseIterable {
     case .volumeAdvanced: ("volume.advanced", 5, [])
     case .troubleBegan: ("trouble.began", 6, .health)
     case .troubleEnded: ("trouble.ended", 6, .health)
+    case .incidentNotified: ("incident.notified", 6, [])
     }
   }
 
@@ -226,6 +228,7 @@ extension Event {
     if case .clusterImported(let imported) = self, imported.isRehearsal { return 5 }
     if case .setup(.volume(.moving(let transfer))) = self, transfer.group != nil { return 5 }
     if case .setup(.userAdded(let user)) = self, !user.namespaces.isEmpty { return 5 }
+    if case .setup(.rolloutBegun(let plan)) = self, !plan.needsKubernetes { return 6 }
     return type.format ?? EventType.formatVersion
   }
 

@@ -130,6 +130,7 @@ extension Event {
     case .volumePlaced(let wire): self = .setup(.volume(VolumeEvent(wire)))
     case .backupBegun(let wire): self = .setup(.volume(try VolumeEvent(wire)))
     case .backupEnded(let wire): self = .setup(.volume(try VolumeEvent(wire)))
+    case .incidentNotified(let wire): self = .setup(.notified(try DeliveryRecord(wire)))
     case .undoBegun(let wire): self = .setup(.archive(ArchiveEvent(wire)))
     case .undoEnded(let wire): self = .setup(.archive(ArchiveEvent(wire)))
     case .historyForgotten(let wire): self = .setup(.archive(ArchiveEvent(wire)))

@@ -54,6 +54,13 @@ extension WireEnvelope.OneOf_Event {
     case .failover(let event): self.init(event)
     case .volume(let event): self.init(event)
     case .archive(let event): self.init(event)
+    case .notified(let record):
+      self = .incidentNotified(
+        .with {
+          $0.channel = record.channel.rawValue
+          $0.through = record.through
+          $0.open = record.open
+        })
     }
   }
 }
@@ -118,6 +125,13 @@ extension NodeRange {
   }
 }
 
+extension DeliveryRecord {
+  init(_ wire: WireIncidentNotified) throws(MalformedData) {
+    self.init(
+      try named(wire.channel, "IncidentNotified.channel"), through: wire.through, open: wire.open)
+  }
+}
+
 // MARK: As a command
 
 extension WireEnvelope {
@@ -150,6 +164,7 @@ extension SetupEvent {
     case .rangeAssigned(let range): texts = [range.address]
     case .volume(let event): try event.checkLimits()
     case .archive(let event): try event.checkLimits()
+    case .notified(let record): texts = record.open.map(String.init)
     case .failover: break
     }
     guard zip(settings, settings.dropFirst()).allSatisfy({ $0.key < $1.key }) else {
@@ -185,6 +200,9 @@ extension PackedWriter {
     events += setup.failover.events.map { ($0.index, .failover($0.event)) }
     events += setup.volumes.events.map { ($0.index, .volume($0.event)) }
     events += setup.archive.events.map { ($0.index, .archive($0.event)) }
+    for record in DeliveryRecord.Channel.allCases.compactMap({ setup.deliveries[$0] }) {
+      events.append((record.index, .notified(record.value)))
+    }
     put(setup.since) { $0.put($1) }
     put(setup.firstSettings.sorted { $0.key < $1.key }) { out, setting in
       out.put(setting.key)
@@ -233,6 +251,7 @@ extension PackedReader {
       case .failover(let event): setup.failover.apply(event, at: index)
       case .volume(let event): setup.volumes.apply(event, at: index)
       case .archive(let event): setup.archive.apply(event, at: index)
+      case .notified(let record): setup.deliveries[record.channel] = .init(record, at: index)
       case .userRevoked: throw invalid("has a revocation")
       }
     }

@@ -38,6 +38,10 @@ extension SetupEvent {
     case .failover(let event): return event.phrase(in: cluster)
     case .volume(let event): return event.phrase(in: cluster)
     case .archive(let event): return event.phrase
+    case .notified(let record):
+      let receiver = record.channel == .url ? "notify.to" : "the hook incident"
+      return "\(receiver) got a message; incidents that it knows as open: "
+        + listOrNone(record.open.map(String.init))
     }
   }
 
@@ -73,6 +77,11 @@ extension SetupEvent {
     case .failover(let event): event.fields
     case .volume(let event): event.fields
     case .archive(let event): event.fields
+    case .notified(let record):
+      [
+        ("channel", .string(record.channel.rawValue)), ("through", .number(record.through)),
+        ("open", .array(record.open.map { .number($0) })),
+      ]
     }
   }
 
@@ -87,7 +96,7 @@ extension SetupEvent {
     case .volume(.backupEnded(let outcome)): (outcome.after, "began the backup")
     case .archive(.undoEnded(let after, _)): (after, "began the undo")
     case .settingsRecorded, .rolloutBegun, .flagsReported, .userAdded, .rangeAssigned, .failover,
-      .volume, .archive:
+      .volume, .archive, .notified:
       (nil, "")
     }
   }

@@ -114,6 +114,7 @@ struct CheckpointTests {
       .backupBegun(Samples.roundStart),
     ]
     for (index, event) in zip(2..., volumeEvents) { setup.volumes.apply(event, at: UInt64(index)) }
+    setup.deliveries[.hook] = .init(DeliveryRecord(.hook, through: 2, open: [1]), at: 3)
     setup.archive.apply(.forgotten(key: "/registry/secrets/shop/key", through: 77), at: 3)
     setup.archive.apply(.undoEnded(after: 2, problem: "it ended"), at: 4)
     setup.archive.apply(.undoBegun(Samples.undo), at: 5)

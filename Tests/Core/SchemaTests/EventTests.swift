@@ -28,7 +28,7 @@ import Testing
       EventType.allCases.count { $0.format == 5 } == 1,
       "Membership/Event.swift: release 0.5.0 halts at new types, so they need a later schema")
     #expect(
-      EventType.allCases.count { $0.format == 6 } == 2,
+      EventType.allCases.count { $0.format == 6 } == 3,
       "Membership/Event.swift: release 0.7.0 halts at new types, so they need a later schema")
     #expect(
       Samples.events.map(\.event.format).max() == EventType.newestFormat,

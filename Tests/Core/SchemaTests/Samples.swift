@@ -227,6 +227,7 @@ enum Samples {
     ("volume.placed", .volume(.placed(placement))),
     ("backup.begun", .volume(.backupBegun(roundStart))),
     ("backup.ended", .volume(.backupEnded(roundOutcome))),
+    ("incident.notified", .notified(DeliveryRecord(.url, through: 58, open: [41, 63]))),
     ("undo.begun", .archive(.undoBegun(undo))),
     ("undo.ended", .archive(.undoEnded(after: 9, problem: "a port was given away"))),
     ("history.forgotten", .archive(.forgotten(key: "/registry/secrets/shop/key", through: 77))),

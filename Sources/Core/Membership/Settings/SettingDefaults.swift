@@ -31,14 +31,13 @@ extension KubernetesSetup {
   /// Returns the events that give a new log the same settings with the same defaults.
   /// - Parameter index: the index of the entry before them.
   package func settingEvents(after index: UInt64) -> [SetupEvent] {
-    guard since != nil else { return [] }
     var first = settings.mapValues(\.value)
     var changes: [Setting] = []
     for key in SettingTable.resettable.map(\.name) where self[key] != firstSettings[key] {
       first[key] = firstSettings[key]
       changes.append(Setting(key, self[key]))
     }
-    var events = [SetupEvent.settingsRecorded(Setting.list(first))]
+    var events = since == nil ? [] : [SetupEvent.settingsRecorded(Setting.list(first))]
     guard !changes.isEmpty else { return events }
     events.append(.rolloutBegun(RolloutPlan(changing: changes)))
     let begun = index + UInt64(events.count)

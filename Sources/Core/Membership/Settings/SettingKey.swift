@@ -46,6 +46,11 @@ package enum SettingKey {
     SettingTable.definition(of: key)?.restarts ?? []
   }
 
+  /// Returns whether a setting has the URL of a receiver outside the cluster.
+  package static func isReceiver(_ key: String) -> Bool {
+    key == SettingTable.rows.notifyURL.name || key == SettingTable.rows.pingURL.name
+  }
+
   // MARK: Files
 
   /// Returns whether the value is a file that a component reads.

@@ -151,6 +151,16 @@ package struct SettingTable: Sendable {
     "backup.key", .secretFile, since: "0.4.0", help: "the key with which they are encrypted",
     page: "Tasks/Backups.md")
 
+  // MARK: Notifications
+
+  package let notifyURL = SettingRow(
+    "notify.to", .secretURL, since: "0.7.0", help: "where messages about incidents go",
+    page: "Tasks/Notifications.md")
+  package let pingURL = SettingRow(
+    "notify.ping", .secretURL, since: "0.7.0",
+    help: "what muster calls each minute while the cluster is healthy",
+    page: "Tasks/Notifications.md")
+
   // MARK: What other commands set
 
   package let podRange = SettingRow(

@@ -142,6 +142,13 @@ extension SettingType where Value == Digest? {
     type.syntax.isSecret = true
     return type
   }
+
+  /// A URL that works as a password. People may type it, but the cluster keeps it as a file.
+  static var secretURL: SettingType<Digest?> {
+    var type = secretFile
+    type.syntax.summary = "a URL, or a file with one"
+    return type
+  }
 }
 
 extension SettingType<Host?> {

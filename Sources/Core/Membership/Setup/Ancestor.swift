@@ -28,5 +28,7 @@ extension KubernetesSetup {
     // The old cluster still holds these addresses.
     settings[SettingKey.apiAddress] = nil
     settings[SettingKey.pool] = nil
+    // A copy must not alarm the owner, and its pings would hide the death of the old cluster.
+    settings = settings.filter { !SettingKey.isReceiver($0.key) }
   }
 }

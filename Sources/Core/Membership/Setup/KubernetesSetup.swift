@@ -30,6 +30,8 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var failover = FailoverState()
   package var volumes: VolumeState = .init()
   package var archive: ArchiveState = .init()
+  /// The newest record of each channel.
+  package var deliveries: [DeliveryRecord.Channel: Indexed<DeliveryRecord>] = [:]
   /// The clusters whose backups are this one's too, the oldest first.
   package var ancestors: [Ancestor] = []
 
@@ -45,7 +47,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var openRollout: Rollout? { rollout.flatMap { $0.hasEnded ? nil : $0 } }
 
   /// The index of the last event that may have changed what a component runs with.
-  package var index: UInt64 { rollout?.positionIndex ?? since ?? 0 }
+  package var index: UInt64 { max(rollout?.positionIndex ?? 0, since ?? 0) }
 
   /// The files that some node needs or may come to need.
   package var files: Set<Digest> {
@@ -80,8 +82,9 @@ package struct KubernetesSetup: Hashable, Sendable {
   func contradiction(_ event: SetupEvent) -> String? {
     switch event {
     case .settingsRecorded: since.map { "the settings were recorded at index \($0)" }
-    case .rolloutBegun:
-      since == nil ? "there are no settings yet" : openRollout.map { "\($0.title) is under way" }
+    case .rolloutBegun(let plan):
+      since == nil && plan.needsKubernetes
+        ? "there are no settings yet" : openRollout.map { "\($0.title) is under way" }
     case .rolloutAdvanced(let position):
       openRollout?.positionIndex == position.after ? nil : "the rollout has gone on meanwhile"
     case .userRevoked(let name): users[name] == nil ? "there is no user \(quoted(name))" : nil
@@ -89,7 +92,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .failover(let event): failover.contradiction(event)
     case .volume(let event): volumes.contradiction(event)
     case .archive(let event): archive.contradiction(event)
-    case .flagsReported, .userAdded: nil
+    case .flagsReported, .userAdded, .notified: nil
     }
   }
 
@@ -98,7 +101,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .settingsRecorded(let first):
       since = index
       apply(first, at: index)
-      firstSettings = settings.mapValues(\.value)
+      for setting in first { firstSettings[setting.key] = setting.value }
     case .rolloutBegun(let plan): rollout = Rollout(plan, at: index)
     case .rolloutAdvanced(let position):
       rollout?.position = position
@@ -112,6 +115,7 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .failover(let event): failover.apply(event, at: index)
     case .volume(let event): volumes.apply(event, at: index)
     case .archive(let event): archive.apply(event, at: index)
+    case .notified(let record): deliveries[record.channel] = Indexed(record, at: index)
     }
   }
 
@@ -160,7 +164,7 @@ extension KubernetesSetup {
       if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
         throw .requestInvalid(why)
       }
-    case .rolloutAdvanced, .userRevoked, .archive: break
+    case .rolloutAdvanced, .userRevoked, .archive, .notified: break
     }
     if let why = contradiction(event) { throw .setupRefused(why) }
     return context.accepted(.setup(event))
@@ -182,7 +186,7 @@ extension KubernetesSetup {
     if let why = plan.changes.lazy.compactMap(SettingKey.problem).first {
       throw .policyInvalid(why)
     }
-    guard since != nil else {
+    guard since != nil || !plan.needsKubernetes else {
       throw .setupRefused(
         "the cluster has no settings of Kubernetes yet. They are recorded once muster runs an API "
           + "server, and every control-plane node has muster 0.3.0. See: muster nodes -o wide")

@@ -54,6 +54,11 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
     self.init(.set, of: changes.flatMap { SettingKey.components(of: $0.key) })
     self.changes = changes.sorted { $0.key < $1.key }
   }
+
+  /// Whether it has to wait for the first settings, which a cluster without Kubernetes never gets.
+  package var needsKubernetes: Bool {
+    task != .set || changes.isEmpty || !changes.allSatisfy { SettingKey.isReceiver($0.key) }
+  }
 }
 
 /// One turn in a rollout.
@@ -130,6 +135,7 @@ package enum SetupEvent: Hashable, Sendable {
   case failover(FailoverEvent)
   case volume(VolumeEvent)
   case archive(ArchiveEvent)
+  case notified(DeliveryRecord)
 
   var type: EventType {
     switch self {
@@ -143,6 +149,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .failover(let event): event.type
     case .volume(let event): event.type
     case .archive(let event): event.type
+    case .notified: .incidentNotified
     }
   }
 
@@ -153,7 +160,7 @@ package enum SetupEvent: Hashable, Sendable {
     case .rangeAssigned(let range): [range.node]
     case .failover(let event): event.node.map { [$0] } ?? []
     case .volume(let event): event.nodes
-    case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked, .archive: []
+    case .settingsRecorded, .rolloutBegun, .userAdded, .userRevoked, .archive, .notified: []
     }
   }
 
@@ -184,7 +191,7 @@ package enum SetupEvent: Hashable, Sendable {
       return .failover(.addressAssigned(holder))
     case .volume(let event): return .volume(event.redacted)
     case .archive(let event): return .archive(event.redacted)
-    case .userAdded, .userRevoked, .failover: return self
+    case .userAdded, .userRevoked, .failover, .notified: return self
     }
   }
 }

@@ -567,6 +567,14 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     set {_uniqueStorage()._event = .troubleEnded(newValue)}
   }
 
+  var incidentNotified: WireIncidentNotified {
+    get {
+      if case .incidentNotified(let v)? = _storage._event {return v}
+      return WireIncidentNotified()
+    }
+    set {_uniqueStorage()._event = .incidentNotified(newValue)}
+  }
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   nonisolated enum OneOf_Event: Equatable, Sendable {
@@ -621,6 +629,7 @@ nonisolated struct WireEnvelope: @unchecked Sendable {
     case volumeAdvanced(WireVolumeAdvanced)
     case troubleBegan(WireTrouble)
     case troubleEnded(WireTroubleEnded)
+    case incidentNotified(WireIncidentNotified)
 
   }
 
@@ -2090,6 +2099,25 @@ nonisolated struct WireUndoEnded: Sendable {
   init() {}
 }
 
+nonisolated struct WireIncidentNotified: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// "url" or "hook".
+  var channel: String = String()
+
+  /// No incident that has ended up to this index needs a message.
+  var through: UInt64 = 0
+
+  /// The incidents whose beginning was delivered, and whose end was not.
+  var `open`: [UInt64] = []
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
+}
+
 nonisolated struct WireHistoryForgotten: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -2174,7 +2202,7 @@ nonisolated extension WireDatastoreRole: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".Envelope"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0\u{3}volume_advanced\0\u{3}trouble_began\0\u{3}trouble_ended\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}time\0\u{3}command_high\0\u{3}command_low\0\u{1}fingerprint\0\u{1}actor\0\u{1}reason\0\u{4}\u{b}cluster_formed\0\u{3}cluster_imported\0\u{3}leader_elected\0\u{3}token_issued\0\u{3}token_revoked\0\u{3}node_joined\0\u{3}node_left\0\u{3}node_removed\0\u{3}node_replaced\0\u{3}node_promoted\0\u{3}node_demoted\0\u{3}endpoint_refreshed\0\u{3}endpoint_pinned\0\u{3}endpoint_unpinned\0\u{3}role_assigned\0\u{3}roles_settled\0\u{3}node_suspected\0\u{3}node_recovered\0\u{3}replica_lost\0\u{3}replica_refetched\0\u{3}maintenance_entered\0\u{3}maintenance_exited\0\u{3}policy_changed\0\u{3}certificate_issued\0\u{3}kubernetes_ca_rotated\0\u{3}note_attached\0\u{3}backup_taken\0\u{3}cluster_recovered\0\u{3}format_raised\0\u{3}datastore_founded\0\u{3}settings_recorded\0\u{3}rollout_begun\0\u{3}rollout_advanced\0\u{3}flags_reported\0\u{3}user_added\0\u{3}user_revoked\0\u{3}range_assigned\0\u{3}node_down\0\u{3}node_fenced\0\u{3}node_up\0\u{3}address_assigned\0\u{3}volume_moving\0\u{3}volume_placed\0\u{3}backup_begun\0\u{3}backup_ended\0\u{3}undo_begun\0\u{3}undo_ended\0\u{3}history_forgotten\0\u{3}volume_advanced\0\u{3}trouble_began\0\u{3}trouble_ended\0\u{3}incident_notified\0")
 
   fileprivate class _StorageClass {
     var _time: Int64 = 0
@@ -2888,6 +2916,19 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
             _storage._event = .troubleEnded(v)
           }
         }()
+        case 68: try {
+          var v: WireIncidentNotified?
+          var hadOneofValue = false
+          if let current = _storage._event {
+            hadOneofValue = true
+            if case .incidentNotified(let m) = current {v = m}
+          }
+          try decoder.decodeSingularMessageField(value: &v)
+          if let v = v {
+            if hadOneofValue {try decoder.handleConflictingOneOf()}
+            _storage._event = .incidentNotified(v)
+          }
+        }()
         default: break
         }
       }
@@ -3122,6 +3163,10 @@ nonisolated extension WireEnvelope: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case .troubleEnded?: try {
         guard case .troubleEnded(let v)? = _storage._event else { preconditionFailure() }
         try visitor.visitSingularMessageField(value: v, fieldNumber: 67)
+      }()
+      case .incidentNotified?: try {
+        guard case .incidentNotified(let v)? = _storage._event else { preconditionFailure() }
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 68)
       }()
       case nil: break
       }
@@ -5808,6 +5853,46 @@ nonisolated extension WireUndoEnded: SwiftProtobuf.Message, SwiftProtobuf._Messa
   static func ==(lhs: WireUndoEnded, rhs: WireUndoEnded) -> Bool {
     if lhs.after != rhs.after {return false}
     if lhs.problem != rhs.problem {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireIncidentNotified: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".IncidentNotified"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}channel\0\u{1}through\0\u{1}open\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.channel) }()
+      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.through) }()
+      case 3: try { try decoder.decodeRepeatedUInt64Field(value: &self.`open`) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.channel.isEmpty {
+      try visitor.visitSingularStringField(value: self.channel, fieldNumber: 1)
+    }
+    if self.through != 0 {
+      try visitor.visitSingularUInt64Field(value: self.through, fieldNumber: 2)
+    }
+    if !self.`open`.isEmpty {
+      try visitor.visitPackedUInt64Field(value: self.`open`, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireIncidentNotified, rhs: WireIncidentNotified) -> Bool {
+    if lhs.channel != rhs.channel {return false}
+    if lhs.through != rhs.through {return false}
+    if lhs.`open` != rhs.`open` {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -1,0 +1,22 @@
+/// What one channel has told the cluster's owner about incidents. A new leader goes on from there.
+package struct DeliveryRecord: Hashable, Sendable {
+  /// A way to the owner.
+  package enum Channel: String, CaseIterable, Sendable {
+    /// The setting `notify.to`.
+    case url
+    /// The hook `incident`.
+    case hook
+  }
+
+  package var channel: Channel
+  /// No incident that has ended up to this index needs a message.
+  package var through: UInt64
+  /// The ids of the incidents whose beginning was delivered, and whose end was not. Sorted.
+  package var open: [UInt64]
+
+  package init(_ channel: Channel, through: UInt64, open: [UInt64] = []) {
+    self.channel = channel
+    self.through = through
+    self.open = open
+  }
+}
