@@ -140,6 +140,8 @@ let layers: [Target] = [
       "AddOnControllers", "ControllerKit", "IngressRules", "LoadBalancerRules", "Membership",
       "NodeControllers", "Projections", "VolumeRules",
     ]),
+  // The messages to a cluster's owner, and which of them are due. Never knows a log or a socket.
+  library("Sources/Core/Notifications", ["Basics", "Membership", "PlainText", "Projections"]),
   // Histograms, and pages for Prometheus. Never knows what is measured.
   library("Sources/Core/Monitoring", ["Basics"]),
 
@@ -247,7 +249,7 @@ let layers: [Target] = [
     "Sources/Node/Hooks",
     [
       "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "NodeOptions",
-      "PlainText", "Platform", "Projections", "Crypto", "Logging",
+      "Notifications", "PlainText", "Platform", "Projections", "Crypto", "Logging",
     ]),
 
   // MARK: Kubernetes: running it, reaching it, and looking like it.
@@ -333,8 +335,8 @@ let layers: [Target] = [
     [
       "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "Datastore",
       "Distribution", "KubernetesClient", "KubernetesObjects", "Membership", "NodeControllers",
-      "NodeFiles", "NodeOptions", "PlainText", "Platform", "Projections", "Proxy", "Transport",
-      "VolumeRules", "Logging", "NIOCore",
+      "NodeFiles", "NodeOptions", "Notifications", "PlainText", "Platform", "Projections", "Proxy",
+      "Transport", "VolumeRules", "Logging", "NIOCore",
     ]),
   // The features. Each has its routes, keepers and commands, and knows neither `RunningNode` nor
   // another feature.
@@ -373,6 +375,12 @@ let layers: [Target] = [
       "NodeFiles", "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform",
       "Projections", "Reports", "Volumes", "Logging",
     ]),
+  library(
+    "Sources/Agent/NotifyFeature",
+    [
+      "AgentAPI", "Basics", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Notifications",
+      "PlainText", "Platform", "Projections", "Logging",
+    ]),
   // The acts of a node's life, each with its rules, steps and messages. Never knows `RunningNode`.
   library(
     "Sources/Agent/Lifecycle",
@@ -387,7 +395,8 @@ let layers: [Target] = [
       "AgentAPI", "Basics", "Certificates", "Components", "ControllerLoop", "Datastore",
       "DatastoreNode", "DatastoreStorage", "EtcdAPI", "EventHistory", "EventLog", "Hooks",
       "KubernetesClient", "Lifecycle", "Membership", "Monitoring", "NodeChanges", "NodeFiles",
-      "NodeKit", "NodeOptions", "PlainText", "Platform", "PodNetwork", "Projections", "Proxy",
+      "NodeKit", "NodeOptions", "Notifications", "PlainText", "Platform", "PodNetwork",
+      "Projections", "Proxy",
       "Raft", "Replication", "Reports", "Schema", "Transport", "Volumes", "WorkerProxy", "Logging",
       "NIOCore", "NIOPosix", "NIOSSL",
     ]),
@@ -399,9 +408,10 @@ let layers: [Target] = [
       "ControllerLoop", "DatastoreNode", "Distribution", "EventHistory", "EventLog", "Hooks",
       "IngressFeature", "IngressRules", "KubernetesClient", "KubernetesObjects", "Lifecycle",
       "LoadBalancerRules", "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeControllers",
-      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "PlainText", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
-      "StorageFeature", "Transport", "WorkerProxy", "Logging", "NIOCore", "NIOPosix",
+      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Notifications", "NotifyFeature",
+      "PlainText", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
+      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "WorkerProxy",
+      "Logging", "NIOCore", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -423,9 +433,10 @@ let layers: [Target] = [
       "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "IngressFeature",
       "KubernetesClient", "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership",
       "NetworkFeature", "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "ObjectHistoryFeature", "Platform", "PodNetwork", "Projections", "Proxy",
-      "Replication", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "Volumes",
-      "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
+      "NodeRuntime", "NotifyFeature", "ObjectHistoryFeature", "Platform", "PodNetwork",
+      "Projections", "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature",
+      "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1",
+      "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(
@@ -458,8 +469,8 @@ let layers: [Target] = [
   library(
     "Sources/Operations/SettingInput",
     [
-      "Backup", "Basics", "Components", "Membership", "NodeOptions", "PlainText", "Platform",
-      "Volumes", "YAML", "SwiftASN1",
+      "Backup", "Basics", "Components", "Membership", "NodeOptions", "Notifications", "PlainText",
+      "Platform", "Volumes", "YAML", "SwiftASN1",
     ]),
   // Shows objects as they were, and plans an undo. Never runs in the agent.
   library(
@@ -535,6 +546,7 @@ let laws: [Target] = [
     "Tests/Core/MembershipTests", ["Basics", "Membership", "PlainText", "Raft", "TestSupport"],
     exclude: ["RolePolicyOracleTests.swift"]),
   tests("Tests/Core/MonitoringTests", ["Basics", "Monitoring"]),
+  tests("Tests/Core/NotificationsTests", ["Basics", "Membership", "Notifications", "PlainText"]),
   tests(
     "Tests/Core/NetworkPoliciesTests",
     ["Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "PlainText", "Raft"]),
@@ -623,9 +635,10 @@ let laws: [Target] = [
       "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Hooks",
       "IngressFeature", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
       "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "NodeServices", "ObjectHistoryFeature", "PlainText", "Platform", "PodNetwork",
-      "Probes", "Projections", "Raft", "Replication", "Reports", "Schema", "SoftwareFeature",
-      "StorageFeature", "Volumes", "WorkerProxy", "Logging", "NIOCore",
+      "NodeRuntime", "NodeServices", "Notifications", "NotifyFeature", "ObjectHistoryFeature",
+      "PlainText", "Platform", "PodNetwork", "Probes", "Projections", "Raft", "Replication",
+      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes", "WorkerProxy", "Logging",
+      "NIOCore",
     ]),
   tests(
     "Tests/Agent/LifecycleTests",

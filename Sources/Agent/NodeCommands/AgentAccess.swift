@@ -1,6 +1,7 @@
 package import AgentAPI
 package import Basics
 import Components
+import Hooks
 package import KubernetesClient
 package import Logging
 package import Membership
@@ -8,6 +9,7 @@ package import NodeFiles
 package import NodeKit
 package import NodeOptions
 package import NodeRuntime
+package import Notifications
 package import Platform
 import Replication
 
@@ -56,6 +58,12 @@ package struct AgentAccess: NodeAccess {
       throw Failure("cannot read \(installer.files.path(digest))")
     }
     return bytes
+  }
+
+  package var hooksStart: UInt64? { agent.hooks.startIndex }
+
+  package func runIncidentHook(_ message: OwnerMessage) async throws {
+    try await agent.hooks.runIncidentHook(message)
   }
 
   package func beginKubernetes(from programDirectory: String) {

@@ -1,6 +1,7 @@
 import IngressFeature
 import NetworkFeature
 package import NodeKit
+import NotifyFeature
 import ObjectHistoryFeature
 import SoftwareFeature
 import StorageFeature
@@ -10,7 +11,7 @@ extension NodeAccess {
   package func makeFeatures() -> [any AgentFeature] {
     [
       PodNetworkFeature(self), Software(self), Storage(self), IngressTools(self),
-      ObjectHistory(self, volumes: VolumeCalls(self).perform),
+      ObjectHistory(self, volumes: VolumeCalls(self).perform), Notify(self),
     ]
   }
 }

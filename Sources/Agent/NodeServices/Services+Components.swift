@@ -75,7 +75,8 @@ extension Services {
       return SettingsFollower(
         changes: node.applied, index: { await node.driver.withReplica { $0.cluster.setup.index } },
         refresh: {
-          if !hasComponents, await node.cluster().setup.since == nil { return true }
+          let setup = await node.cluster().setup
+          if !hasComponents, setup.since == nil, setup.files.isEmpty { return true }
           try await installer.refresh()
           return hasComponents ? try await installer.recordExisting() : true
         })

@@ -107,6 +107,9 @@ package enum API {
   package static let role = Get<RoleAnswer>(.GET, "/v1/role", .peer)
   package static let reach = Route<ReachRequest, ReachAnswer>(.POST, "/v1/reach", .peer)
   package static let arbiter = Route<Nothing, Nothing>(.POST, "/v1/arbiter", .peer, on: .cluster)
+  /// For each channel of messages, whether this server has a quorum or has reported its loss.
+  package static let quorumNews = Get<[String: String]>(
+    .GET, "/v1/notifications/quorum", .peer, on: .cluster)
   package static let holdings = Get<NodeInventory>(.GET, "/v1/recovery", .anyKey, on: .cluster)
   package static let promise = Route<Nothing, Nothing>(
     .POST, "/v1/recovery/promise", .peer, on: .cluster)

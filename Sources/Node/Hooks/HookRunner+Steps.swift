@@ -27,7 +27,9 @@ extension HookRunner {
     var reader = HookReader()
     while !mustEnd {
       await updateLedger(source, context)
+      _ = update { $0.since = $0.since ?? $0.handled }
       await observeQuorum(source, context)
+      await runWaitingIncident()
       if await runStoredTrigger() { continue }
       if await step(source, context, &reader) { continue }
       await waitForWork(source)
@@ -228,11 +230,22 @@ extension HookRunner {
   }
 
   private func run(_ program: HookDirectory.Program, _ trigger: HookTrigger) async -> Bool {
-    if let refusal = program.refusal {
-      recordFailure(trigger, program.name, refusal)
-      return false
-    }
-    guard let context = state.withLock({ $0.context }) else { return false }
+    let outcome = await execute(program, trigger)
+    if case .failed(let reason) = outcome { recordFailure(trigger, program.name, reason) }
+    return outcome == .succeeded
+  }
+
+  enum ProgramOutcome: Equatable {
+    case succeeded
+    case failed(String)
+    /// The agent stops.
+    case stopped
+  }
+
+  /// Runs one program, and logs its output.
+  func execute(_ program: HookDirectory.Program, _ trigger: HookTrigger) async -> ProgramOutcome {
+    if let refusal = program.refusal { return .failed(refusal) }
+    guard let context = state.withLock({ $0.context }) else { return .stopped }
     let title = "hook \(trigger.hook.rawValue) \(program.name)"
     reportProgress(trigger.hook, "\(title): running")
     logger.info("\(title): running", metadata: trigger.index.map { ["index": "\($0)"] } ?? [:])
@@ -250,7 +263,7 @@ extension HookRunner {
     }
     state.withLock { $0.ledger?.child = nil }
     for line in Self.lastLines(of: outcome.output) { logger.info("\(title): \(line)") }
-    if outcome.end == .stopped { return false }
+    if outcome.end == .stopped { return .stopped }
     let problem = outcome.end.problem(limit: timeout)
     let result = problem == nil ? "succeeded" : "failed"
     state.withLock { $0.runs["\(trigger.hook.rawValue) \(result)", default: 0] += 1 }
@@ -259,11 +272,10 @@ extension HookRunner {
     guard let problem else {
       logger.info("\(title): done in \(seconds)")
       reportProgress(trigger.hook, "\(title): done in \(seconds)")
-      return true
+      return .succeeded
     }
     reportProgress(trigger.hook, "\(title): failed: \(problem)")
-    recordFailure(trigger, program.name, problem)
-    return false
+    return .failed(problem)
   }
 
   private func recordFailure(_ trigger: HookTrigger, _ program: String, _ reason: String) {

@@ -42,6 +42,7 @@ package final class HookRunner: Sendable {
     var pastProgress: [(hook: HookName, text: String)] = []
     var runs: [String: UInt64] = [:]
     var lastProblem: String?
+    var incident: IncidentRun?
   }
 
   let directory: DataDirectory

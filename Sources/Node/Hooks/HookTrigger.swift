@@ -16,6 +16,7 @@ package enum HookName: String, Codable, CaseIterable, Sendable {
   case endpointsChanged = "endpoints-changed"
   case quorumLost = "quorum-lost"
   case quorumBack = "quorum-back"
+  case incident
 
   /// Whether this node observed the trigger itself. No log records it.
   var isObserved: Bool { self == .quorumLost || self == .quorumBack }
@@ -33,6 +34,8 @@ package struct HookTrigger: Codable, Equatable, Sendable {
   var isAboutSelf: Bool
   /// The input of the hooks: a line of JSON.
   var input: String
+  /// Further variables for the hooks.
+  var variables: [String: String]?
 
   /// Identifies the trigger in the ledger.
   var key: String { "\(hook.rawValue)@\(cluster)/\(index.map(String.init) ?? "-")" }
@@ -64,11 +67,13 @@ package struct HookContext: Sendable {
   ///   - about: the affected nodes, as returned by `subject`.
   ///   - event: the event in the format of `muster events -o json`.
   ///   - before, after: the states as returned by `view`; nil if unknown.
+  ///   - fields: further fields of the input.
   package func trigger(
     _ hook: HookName, index: UInt64?, about: [(name: String, id: String, document: JSONValue)],
-    event: JSONValue? = nil, before: JSONValue?, after: JSONValue?
+    event: JSONValue? = nil, before: JSONValue?, after: JSONValue?,
+    adding fields: [(String, JSONValue)] = []
   ) -> HookTrigger {
-    let document = JSONValue.object([
+    let common: [(String, JSONValue)] = [
       ("schemaVersion", .number(1)), ("hook", .string(hook.rawValue)),
       ("observed", .bool(hook.isObserved)), ("cluster", .string(cluster)),
       ("node", ownDocument), ("about", .array(about.map(\.document))),
@@ -76,10 +81,10 @@ package struct HookContext: Sendable {
       ("index", index.map { .number($0) } ?? .null), ("event", event ?? .null),
       ("before", before ?? .null), ("after", after ?? .null),
       ("dataDirectory", .string(directory.path)), ("received", .string(directory.received)),
-    ])
+    ]
     return HookTrigger(
       hook: hook, index: index, cluster: cluster, about: about.map(\.name),
-      isAboutSelf: about.contains { $0.id == id }, input: document.line)
+      isAboutSelf: about.contains { $0.id == id }, input: JSONValue.object(common + fields).line)
   }
 
   /// This node, for triggers about itself.
@@ -159,6 +164,7 @@ package struct HookContext: Sendable {
     variables["MUSTER_ABOUT_SELF"] = trigger.isAboutSelf ? "yes" : "no"
     variables["MUSTER_DATA_DIR"] = directory.path
     variables["MUSTER_RECEIVED"] = directory.received
+    variables.merge(trigger.variables ?? [:]) { _, own in own }
     return variables.map { "\($0)=\($1)" }.sorted()
   }
 }

@@ -4,6 +4,7 @@ import Components
 import FoundationEssentials
 import Membership
 import NodeOptions
+import Notifications
 import PlainText
 package import Platform
 import SwiftASN1
@@ -26,6 +27,14 @@ package enum SettingFileReader {
     }
     if key.hasPrefix(SettingKey.registryCA) || key == rows.acmeCA.name {
       return try certificates(in: text(of: bytes))
+    }
+    if SettingKey.isReceiver(key) {
+      guard let url = ReceiverURL(file: try text(of: bytes)) else {
+        throw Failure(
+          "\(key) takes one URL that begins with https:// or http://. Write a blank as %20, and "
+            + "other special characters likewise", .usage)
+      }
+      return url.file(salt: salt)
     }
     switch key {
     case SettingKey.backupKey: return try backupKey(in: bytes)

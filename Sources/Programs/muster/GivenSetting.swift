@@ -76,12 +76,17 @@ struct GivenSetting {
     }
     // What is wrong with the key comes before what is wrong with the file.
     if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
+    let isURL = SettingKey.isReceiver(key) && path.contains("://")
     do throws(Failure) {
       let bytes = try SettingFileReader.read(
-        SettingFiles.content(of: path), for: key, salt: Random.bytes(16))
+        isURL ? Array(path.utf8) : SettingFiles.content(of: path), for: key, salt: Random.bytes(16))
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
+      if isURL { throw failure(error.message, error.exitCode) }
       // What stands in place of the path may be the password itself.
+      if SettingKey.isReceiver(key), FileStatus(path) == nil {
+        throw failure("\(key) takes a URL with https:// or http://, or the path of a file with one")
+      }
       if key.hasPrefix(SettingKey.registryLogin), FileStatus(path) == nil {
         throw failure("\(key) takes the path of a file with the line USER:PASSWORD")
       }

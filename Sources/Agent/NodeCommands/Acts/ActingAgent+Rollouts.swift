@@ -6,6 +6,7 @@ import Membership
 import NodeControllers
 import NodeKit
 import NodeRuntime
+import NotifyFeature
 import Platform
 import StorageFeature
 
@@ -34,7 +35,8 @@ extension ActingAgent: RolloutAccess {
   }
 
   func prepareFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
-    let notes = try await TargetCheck(access).check(plan, in: cluster)
+    var notes = try await TargetCheck(access).check(plan, in: cluster)
+    notes += try await ReceiverCheck(access).check(plan)
     return notes + (try await AddOnEnabler(agent).prepare(plan, in: cluster))
   }
 

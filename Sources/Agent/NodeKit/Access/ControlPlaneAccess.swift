@@ -1,4 +1,6 @@
+package import Basics
 package import Datastore
+package import Notifications
 
 /// A running control-plane node, as features use it.
 package protocol ControlPlaneAccess: ClusterLog, AnyObject {
@@ -8,8 +10,19 @@ package protocol ControlPlaneAccess: ClusterLog, AnyObject {
   var objects: any DatastoreAccess { get }
   /// Returns whether this node believes that it leads.
   func isLeading() async -> Bool
+  /// Returns whether this node knows a leader that can commit events.
+  func hasQuorum() async -> Bool
+  /// Returns a new reader of the incidents in this node's log.
+  func makeIncidentFeed() -> any IncidentFeed
   /// Returns who caused an applied event.
   func actor(ofEvent index: UInt64) throws -> String
+}
+
+/// Follows the incidents of a log. It reads each event once.
+package protocol IncidentFeed: Sendable {
+  /// Returns at least the incidents that are open, or whose end the log has after an index.
+  /// - Parameter index: never lower than in the call before.
+  mutating func incidents(endedAfter index: UInt64, at now: Timestamp) throws -> [IncidentNews]
 }
 
 /// The datastore without an API server in between.

@@ -6,6 +6,7 @@ package import Membership
 package import NIOCore
 package import NodeFiles
 package import NodeOptions
+package import Notifications
 package import Platform
 
 /// All that a feature may know of its node and its cluster, in any role.
@@ -49,6 +50,11 @@ package protocol NodeAccess: Sendable {
   func settingFile(_ digest: Digest) async throws -> [UInt8]
   /// Has this node run Kubernetes from a directory. That ends the keepers of `.noComponents`.
   func beginKubernetes(from programDirectory: String)
+
+  /// The index after which this control-plane node has had hooks; nil if it has none.
+  var hooksStart: UInt64? { get }
+  /// Runs the hook `incident`, and throws unless all its programs succeed.
+  func runIncidentHook(_ message: OwnerMessage) async throws
 }
 
 /// A running worker, as features use it.

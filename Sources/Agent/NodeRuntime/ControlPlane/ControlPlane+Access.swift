@@ -15,6 +15,12 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
   package var objects: any DatastoreAccess { datastore }
   package func isLeading() async -> Bool { await driver.withReplica(\.isLeader) }
 
+  package func hasQuorum() async -> Bool {
+    hasLeader ? await availability()?.quorumHeld ?? true : false
+  }
+
+  package func makeIncidentFeed() -> any IncidentFeed { LogIncidentFeed(node: self) }
+
   package func actor(ofEvent index: UInt64) throws -> String {
     var actor = ""
     try EventHistory(LogSource(log, applied: max(index, appliedIndex))).walk(

@@ -29,6 +29,8 @@ struct KeeperLawTests {
       node.components.set([:])
       return keepers(node, .worker, .components(node.components), .noComponents)
     }
+    // Its keepers run only on control-plane nodes.
+    if name == "Notify" { return [first] }
     // That feature has no keeper. If it gets one, the test of all sources fails.
     return name == "IngressTools" ? [] : [first, last]
   }

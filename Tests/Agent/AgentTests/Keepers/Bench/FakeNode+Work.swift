@@ -23,6 +23,11 @@ extension FakeNode {
       setup.withLock { $0.settings["history"] = .init("7d,1GiB", at: 1) }
       try machine.write("", to: "/data/history/another-cluster/1-1.base")
       try changeObject()
+    case "Notify":
+      set("notify.to", url: "http://receiver.test/messages")
+      set("notify.ping", url: "http://receiver.test/pings")
+      owner.withLock { $0.hooksStart = 1 }
+      setIncident(hasEnded: true)
     default: Issue.record("the fake node has no work for the feature \(feature)")
     }
   }

@@ -36,6 +36,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   /// What n2 answers, by path.
   let answers = Shared<[String: [UInt8]]>([:])
   let log = TestLog()
+  let owner = Shared(FakeOwner())
 
   /// Runs `body` with a node whose machine takes all calls.
   static func with<Value>(_ body: (FakeNode) async throws -> Value) async throws -> Value {
@@ -69,10 +70,14 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   func controlPlane(_ verb: String) -> any ControlPlaneAccess { self }
   func missesHeartbeats(of member: NodeID) -> Bool { false }
   func confirm(within limit: Duration) -> Bool { true }
-  func isLeading() -> Bool { true }
+  func isLeading() -> Bool { owner.value.isLeading }
   func actor(ofEvent index: UInt64) -> String { "ann" }
-  func settingFile(_ digest: Digest) throws -> [UInt8] { throw Failure("no such file") }
   func beginKubernetes(from directory: String) {}
+
+  func settingFile(_ digest: Digest) throws -> [UInt8] {
+    guard let bytes = owner.value.files[digest] else { throw Failure("no such file") }
+    return bytes
+  }
 
   func cluster() async -> Cluster {
     var cluster = await log.cluster()
@@ -82,6 +87,9 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
 
   func append(_ event: SetupEvent, actor: String, reason: String) throws {
     try machine.request("append", isChange: true)
+    if case .notified = event {
+      setup.withLock { $0.apply(event, at: ($0.deliveries.values.map(\.index).max() ?? 99) + 1) }
+    }
     guard case .rangeAssigned(var range) = event else { return }
     range.number = 0
     setup.withLock { $0.nodeRanges[0] = .init(range, at: 9) }

@@ -19,7 +19,9 @@ struct FakePrograms {
   private var operands: [String] { words.drop { $0 != "--" }.dropFirst().map(machine.path) }
 
   var onlyReads: Bool {
-    name == "du" || words.contains { ["show", "list", "-S", "--terse", "--help"].contains($0) }
+    if name == "curl" { return !input.contains("data-raw") }
+    return name == "du"
+      || words.contains { ["show", "list", "-S", "--terse", "--help"].contains($0) }
   }
 
   subscript(fact: String) -> String? {
@@ -54,6 +56,10 @@ struct FakePrograms {
     case "nft": return try nft()
     case "firewall-cmd": self["firewall-cmd \(words.last ?? "")"] = ""
     case "iptables", "iptables-restore": return iptables()
+    case "curl":
+      if let answer = self["receiver answers"] { return answer }
+      if !onlyReads { self["message"] = "delivered" }
+      return "HTTP/1.1 200 OK\r\n\r\n"
     case "ctr": return ctr()
     case "tar": return try tar()
     case "du": return operands.map { "3000000\t\($0)\n" }.joined()

@@ -1,0 +1,26 @@
+import AgentAPI
+package import NodeKit
+
+/// The messages to the cluster's owner, and the pings to a service that watches the site.
+package struct Notify: AgentFeature {
+  private let agent: any NodeAccess
+  private let survey: QuorumSurvey
+
+  package init(_ agent: any NodeAccess) {
+    self.agent = agent
+    survey = QuorumSurvey(agent)
+  }
+
+  package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
+    guard case .controlPlane(let log) = lifetime else { return [] }
+    return [
+      IncidentNotifier(URLChannel(agent: agent), on: agent, log: log, survey: survey),
+      IncidentNotifier(HookChannel(agent: agent), on: agent, log: log, survey: survey),
+      PingKeeper(agent: agent, log: log, feed: log.makeIncidentFeed()),
+    ]
+  }
+
+  package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {
+    [server.answer(API.quorumNews) { _ in try await survey.answer() }]
+  }
+}

@@ -1,0 +1,70 @@
+import Basics
+import Membership
+import NodeKit
+import Notifications
+import Platform
+import Projections
+
+/// Calls `notify.ping` each minute, while this server leads a cluster without an open incident.
+struct PingKeeper: Keeper {
+  private static let interval = Duration.seconds(60)
+  /// A new leader, or the end of an incident, is noticed after this time.
+  private static let lookInterval = Duration.seconds(10)
+  private static let gracePeriod = Duration.seconds(150)
+
+  let condition: ConditionID = "notify-ping"
+  let duty = "call notify.ping"
+  let spacing = Duration.seconds(1)
+  let agent: any NodeAccess
+  let log: any ControlPlaneAccess
+  var feed: any IncidentFeed
+  var nextPing = Instant.zero
+  var backoff = DeliveryBackoff()
+
+  var signals: [VersionSignal] { [log.applied] }
+
+  func alert(about reason: String, on node: String) -> Alert {
+    Alert(
+      condition, of: node, text: "on \(node), muster cannot \(duty): \(reason)",
+      fix: "check that receiver, or name another: muster set notify.ping=URL")
+  }
+
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    let cluster = await log.cluster()
+    guard let digest = cluster.setup[\.pingURL] else {
+      backoff = DeliveryBackoff()
+      return pass.skip()
+    }
+    pass.again(after: Self.lookInterval)
+    guard await log.isLeading() else {
+      backoff = DeliveryBackoff()
+      return pass.skip()
+    }
+    let now = pass.clock.now
+    if now >= nextPing, backoff.allowsAttempt(at: now), try await isHealthy(cluster) {
+      await ping(try await Receiver(digest, on: agent), at: now)
+    }
+    if nextPing > now { pass.again(after: nextPing - now) }
+    if let reason = backoff.reason {
+      pass.suspect(alert(about: reason, on: pass.node), gracePeriod: Self.gracePeriod)
+    }
+  }
+
+  /// The incident of a failing ping does not count, or it could never end.
+  private mutating func isHealthy(_ cluster: Cluster) async throws -> Bool {
+    guard await log.hasQuorum() else { return false }
+    return try feed.incidents(endedAfter: cluster.lastIndex, at: agent.clock.wall).allSatisfy {
+      $0.end != nil || $0.isPlanned || $0.condition == condition.name
+    }
+  }
+
+  private mutating func ping(_ receiver: Receiver, at now: Instant) async {
+    do {
+      try await receiver.send(ReceiverRequest(ping: receiver.url))
+      backoff = DeliveryBackoff()
+      nextPing = now + Self.interval
+    } catch {
+      backoff.note(error, at: agent.clock.now)
+    }
+  }
+}

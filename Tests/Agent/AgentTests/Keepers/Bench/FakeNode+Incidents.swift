@@ -1,0 +1,44 @@
+import Basics
+import Membership
+import NodeKit
+import Notifications
+import Platform
+
+/// The incidents of a `FakeNode`, and the ways to its owner.
+struct FakeOwner {
+  var incidents: [IncidentNews] = []
+  var hasQuorum = true
+  var isLeading = true
+  var hooksStart: UInt64?
+  var files: [Digest: [UInt8]] = [:]
+}
+
+extension FakeNode {
+  private struct Feed: IncidentFeed {
+    let node: FakeNode
+
+    func incidents(endedAfter index: UInt64, at now: Timestamp) -> [IncidentNews] {
+      node.owner.value.incidents
+    }
+  }
+
+  var hooksStart: UInt64? { owner.value.hooksStart }
+  func hasQuorum() -> Bool { owner.value.hasQuorum }
+  func makeIncidentFeed() -> any IncidentFeed { Feed(node: self) }
+  func runIncidentHook(_ message: OwnerMessage) throws { try machine.work("hook \(message.state)") }
+
+  /// Gives a setting a URL.
+  func set(_ key: String, url: String, at index: UInt64 = 1) {
+    let digest = Digest(words: [UInt64(owner.value.files.count), 0, 0, 9])
+    owner.withLock { $0.files[digest] = Array(url.utf8) }
+    setup.withLock { $0.settings[key] = .init(SettingKey.value(ofFile: digest), at: index) }
+  }
+
+  /// Makes incident 10 the only one.
+  func setIncident(hasEnded: Bool, condition: String = "server") {
+    var incident = IncidentNews(id: 10, began: BenchClock.start, impact: "none", cause: "n2 is off")
+    incident.condition = condition
+    if hasEnded { incident.end = .init(index: 20, time: incident.began + .seconds(99), reason: "") }
+    owner.withLock { $0.incidents = [incident] }
+  }
+}
