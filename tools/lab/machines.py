@@ -192,6 +192,10 @@ class Machine:
         self._connect(parent)
         wait_until(f"systemd; see {self.folder}/console.log", self.path("/run/systemd/private").exists)
 
+    def hanging_disk(self) -> contextlib.AbstractContextManager[None]:
+        """Makes each write to its own disk wait meanwhile."""
+        return disk.frozen(self.path("/var"), Path(self._loop_device()))
+
     def unplug(self) -> None:
         """Cuts the cable beyond the machine's own link, so that its packets are lost without a sign."""
         desk().shell(f"ip link set {self.name} nomaster")
