@@ -52,7 +52,9 @@ extension World {
   /// events at other times, so such a world proves nothing.
   package func checkPast() {
     guard violation == nil, statistics.faults[FaultKind.clockJump.rawValue] == 0 else { return }
-    let times = (0...liveObservations.lastSecond).map { NodeClock.wall(at: $0 * second) }
+    // What has failed in the last seconds is not recorded yet.
+    let end = max(liveObservations.lastSecond, Self.tolerance) - Self.tolerance
+    let times = (0...end).map { NodeClock.wall(at: $0 * second) }
     replayPast(at: times) { time, past in
       guard past.doubt == nil else { return statistics.unknownSeconds += 1 }
       statistics.knownSeconds += 1
