@@ -52,9 +52,9 @@ package struct CommandPreviewer: NodeOperation {
       !member.isSuspected, await DatastoreQueries(agent).hasDatastoreClients(member, node)
     else { return preview }
     let isRefused = ["leave", "fail"].contains(verb) && force != true
-    preview.text +=
-      (isRefused ? "  REFUSED without --force: " : "  WARNING: ")
-      + "an API server on \(member.name) uses the datastore there. Stop it first\n"
+    let obstacle = "an API server on \(member.name) uses the datastore there. Stop it first"
+    preview.text += "  \(isRefused ? "REFUSED without --force" : "WARNING"): \(obstacle)\n"
+    if isRefused { preview.localRefusal = obstacle }
     if isRefused, preview.exitCode.rawValue < ExitStatus.dangerous.rawValue {
       preview.exitCode = .dangerous
     }

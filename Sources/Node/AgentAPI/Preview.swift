@@ -15,6 +15,8 @@ package struct Preview: Codable, Sendable {
   package var costsAvailability: Bool
   /// True if it is not known whether the node has data of volumes.
   package var isUncertain: Bool?
+  /// Why the node itself would refuse the command without `--force`; nil if it would not.
+  package var localRefusal: String?
   /// The exit code of `muster what-if`.
   package var exitCode: ExitStatus
 

@@ -211,6 +211,13 @@ package struct HistoryReader: Sendable {
     }
   }
 
+  /// Returns why a node itself would refuse to leave; nil if it would not, or if no agent runs.
+  package func refusalToLeave(of node: String) async throws -> String? {
+    guard let directory, position != nil else { return nil }
+    let route = API.whatIf.with(.suppose, "leave").with(.node, node).with(.format, "json")
+    return try await LocalClient(directory).call(route, timeout: .seconds(15)).localRefusal
+  }
+
   /// Returns the claims whose data is on a node; none if no agent runs.
   package func claims(on node: String) async throws -> [String] {
     guard let directory, position != nil else { return [] }

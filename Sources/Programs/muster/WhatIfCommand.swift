@@ -71,8 +71,19 @@ struct WhatIfCommand: AsyncParsableCommand {
         finding.steps += await reader.drainWarnings(verb, of: node).map { "note: \($0)" }
       }
     }
+    var exitCode = finding.exitCode
+    if moment.at == nil, exitCode == .success, case .leave(let node) = change {
+      do {
+        if let refusal = try await reader.refusalToLeave(of: node) {
+          finding.steps.insert("REFUSED without --force: \(refusal)", at: 0)
+          exitCode = .dangerous
+        }
+      } catch {
+        finding.steps.append("WARNING: the agent does not say whether \(node) may leave: \(error)")
+      }
+    }
     output.print(finding.text, finding.document)
-    if finding.exitCode != .success { throw ExitCode(finding.exitCode) }
+    if exitCode != .success { throw ExitCode(exitCode) }
   }
 }
 

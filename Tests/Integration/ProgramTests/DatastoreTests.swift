@@ -170,6 +170,7 @@ extension Program {
         let known = try await client.contents().revision
         let warning = try await n1.succeed("role", "n2", "worker", "--dry-run")
         #expect(warning.contains("an API server on n2 uses the datastore"), "\(warning)")
+        #expect(try await n1.run("what-if", "leave", "n2").code == 3)
         let refused = try await n2.run("leave")
         #expect(refused.code == 3 && refused.err.contains("add --force"), "\(refused)")
         try await n2.succeed("leave", "--force")
