@@ -189,7 +189,9 @@ private struct Plan {
     var voters = current
     var cause: RoleAssigned.Cause?
     for lost in inJoinOrder(voters) where isLost(lost) {
-      guard let successor = bestCandidate(.slow, besides: voters, replacing: lost) else { break }
+      // A voter that still answers may be no worse than a slow standby in a moment.
+      let least: Readiness = reachable.contains(lost) ? .recovering : .slow
+      guard let successor = bestCandidate(least, besides: voters, replacing: lost) else { continue }
       voters = voters.filter { $0 != lost } + [successor]
       cause = .replaced
     }

@@ -49,7 +49,8 @@ struct Candidacy: Sendable {
 
   mutating func recordOwnVote(at now: UInt64) {
     lastRound = round(at: now) + Self.askedRounds
-    let wait = min((now - start) / 2 * 3, Self.askedRounds * roundLength / 3 * 2)
+    // A voter may have to finish another write first.
+    let wait = min((now - start) / 2 * 5, Self.askedRounds * roundLength)
     votesDue = now.addingSaturated(wait)
   }
 

@@ -114,6 +114,10 @@ extension PromiseTrial {
   ) {
     var refusal: String?
     if case .refused(let code)? = state { refusal = code }
+    // The leader holds this refusal back for ten seconds, which is longer than most clients wait.
+    if case .lastCopy? = preview.refusals.last, state == .open || state == .abandoned {
+      refusal = preview.refusals.last?.code
+    }
     // A client's clock may be a year behind those of the nodes.
     guard refusal != "command-forgotten" else { return }
     objects.count("promises: previews")

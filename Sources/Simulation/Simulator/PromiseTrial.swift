@@ -133,8 +133,10 @@ struct PromiseTrial {
     }
     waitUntilStill()
     let before = terms
+    let corrupted = world.statistics.corrupted
     world.run(for: 25 * second)
-    if terms != before {
+    // A corrupted frame closes its link, which may cause an election.
+    if terms != before, world.statistics.corrupted == corrupted {
       fail(.election, "the terms \(before) have become \(terms) without a fault")
     }
   }
