@@ -186,9 +186,13 @@ extension Program {
         }
       }.filter { FileManager.default.fileExists(atPath: $0.path) }.flatMap(Self.lines)
       // The manual's table lists new settings.
-      let new = interface.lines.subtracting(allReleased).filter {
-        !$0.hasPrefix("json get .settings.")
-      }
+      let names = interface.lines.filter { !$0.hasPrefix("json get .settings.") }
+      // Which events a command cites depends on timing. Their keys are those that `events` prints.
+      let new = Set(
+        names.subtracting(allReleased).map {
+          $0.replacing(/^json \w+ \S*\.data\./, with: "json events .data.")
+        }
+      ).subtracting(allReleased)
       if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] != nil {
         let all = new.union((try? Self.lines(added)) ?? []).subtracting(allReleased).sorted()
         try all.map { $0 + "\n" }.joined().write(to: added, atomically: true, encoding: .utf8)
