@@ -221,7 +221,7 @@ struct AgentMetrics: Sendable {
     let loops = node.kubernetes.value?.controllers.loops ?? []
     page.add(
       "muster_controller_failing", .gauge, "Changes and watches that keep failing.",
-      loops.map { (["controller": $0.name], $0.lastingFailures.count { !$0.isQuestion }) })
+      loops.map { (["controller": $0.name], $0.lastingFailures.count { !$0.isReadOnly }) })
     page.add(
       "muster_controller_failures_total", .counter, "Requests of a controller that failed.",
       loops.map { (["controller": $0.name], $0.state.failureCount) })

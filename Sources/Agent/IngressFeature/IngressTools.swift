@@ -22,7 +22,7 @@ package struct IngressTools: AgentFeature {
   }
 
   package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
-    guard case .site(let errand) = errand else { return nil }
+    guard case .ingress(let errand) = errand else { return nil }
     switch errand {
     case .orderCertificate(let order):
       return .ordered(await CertificateOrderer(agent).run(order, in: log.cluster().setup))

@@ -124,7 +124,7 @@ package struct CARotator: NodeOperation {
         throw refuse("no new CA signs yet. First run: muster kubernetes rotate-ca", .dangerous)
       }
       let stuck = cluster.nodes.filter {
-        $0.isActive && ($0.record.isKeyless || $0.record.reported.isFirstRelease)
+        $0.isActive && ($0.record.hasNoNodeKey || $0.record.reported.isFirstRelease)
       }
       guard stuck.isEmpty || request.force || stage == .finished else {
         throw refuse(

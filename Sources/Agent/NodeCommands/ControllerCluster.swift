@@ -47,7 +47,7 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
 
   package func run(_ errand: Errand) async throws -> ErrandResult {
     switch errand {
-    case .volume, .site:
+    case .volume, .ingress:
       for feature in agent.features.value {
         if let result = try await feature.run(errand, on: node) { return result }
       }

@@ -281,7 +281,7 @@ package struct MicroK8sAdmission: NodeOperation {
   ) -> [Member] {
     guard let (token, _) = cluster.token(secret: secret) else { return [] }
     return token.redemptions.compactMap { cluster.node($0.node) }.filter {
-      $0.isActive && $0.record.isKeyless && $0.record.endpoints.cluster.host == source
+      $0.isActive && $0.record.hasNoNodeKey && $0.record.endpoints.cluster.host == source
         && $0.certificate(use) == nil
     }
   }

@@ -24,7 +24,7 @@ package struct RolloutStepRunner: NodeOperation {
   package func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> String {
     if withFiles, case .controlPlane(let node) = mode {
       let cluster = await node.cluster()
-      let named = plan.changes.compactMap { SettingKey.file($0.value) }
+      let named = plan.changes.compactMap { SettingKey.fileDigest(in: $0.value) }
       try await SettingsInstaller(agent).fetch(cluster.setup.files.union(named), in: cluster)
     }
     if plan.task == .reboot, !ServiceNotification.isRunBySystemd {

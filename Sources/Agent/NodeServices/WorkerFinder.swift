@@ -21,7 +21,7 @@ struct WorkerFinder: NodeService {
     while await clock.sleep(Self.interval) {
       guard let (cluster, health) = await leading() else { continue }
       let absent = cluster.nodes.filter {
-        $0.isActive && !$0.isControlPlane && !$0.record.isKeyless
+        $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey
           && health.observations[$0.id]?.ready != true
       }
       guard !absent.isEmpty else { continue }

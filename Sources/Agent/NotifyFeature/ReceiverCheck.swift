@@ -17,7 +17,7 @@ package struct ReceiverCheck: FeatureOperation {
   package func check(_ plan: RolloutPlan) async throws -> [String] {
     var notes: [String] = []
     for change in plan.changes where SettingKey.isReceiver(change.key) {
-      guard let digest = SettingKey.file(change.value) else { continue }
+      guard let digest = SettingKey.fileDigest(in: change.value) else { continue }
       let isPing = change.key == SettingTable.rows.pingURL.name
       do {
         try await test(Receiver(digest, on: agent), isPing: isPing)

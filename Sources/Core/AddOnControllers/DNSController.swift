@@ -28,7 +28,7 @@ struct DNSController: Controller {
 
     if isOn, !setup.has(.network) { warnOfRefusedPods(&pass) }
     let members = pass.cluster.nodes.filter {
-      $0.runs(.kubelet) || ($0.isActive && $0.record.isKeyless)
+      $0.runs(.kubelet) || ($0.isActive && $0.record.hasNoNodeKey)
     }
     guard let endpoints = endpoints(on: members, &pass) else { return }
     pass.keep(Service.self, named: Self.service, in: Self.namespace, if: isOn) {

@@ -68,7 +68,7 @@ package struct NetworkPolicyController: Controller {
     let since = SettingTable.rows.networkPolicy.definition.since
     let lacking = pass.cluster.nodes.filter { member in
       let isOld = member.runs(.kubelet) && member.record.reported.precedes(since)
-      return isOld || member.isActive && member.record.isKeyless
+      return isOld || member.isActive && member.record.hasNoNodeKey
     }.map(\.name)
     guard !lacking.isEmpty else { return }
     pass.alerts.append(

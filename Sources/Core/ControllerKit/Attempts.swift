@@ -11,9 +11,11 @@ struct Attempts: Sendable {
   /// After this many attempts, which take some 25 s, one without an effect counts as a failure.
   private static let limitWithoutEffect = 10
 
+  /// What the change does, in words for alerts and log lines.
   let action: String
-  let isQuestion: Bool
-  /// A job of a node may take hours, and costs the API server nothing.
+  let isReadOnly: Bool
+  /// Whether it is work on a node that may take hours, such as a backup. That costs the API server
+  /// nothing, so it does not count for the limit of changes at a time.
   let isJob: Bool
   var isRunning = false
   private var retries = Retries()
@@ -21,14 +23,14 @@ struct Attempts: Sendable {
   /// Why the last attempt failed; nil if it has not.
   private(set) var failure: ChangeFailure?
 
-  var isLasting: Bool { retries.hasLastingError }
+  var hasLastingError: Bool { retries.hasLastingError }
 
   init(at change: PlannedChange) {
     action = change.action
-    isQuestion = change.isQuestion
+    isReadOnly = change.isReadOnly
     isJob =
       switch change.errand {
-      case .volume(.volumeJob), .site(.orderCertificate): true
+      case .volume(.volumeJob), .ingress(.orderCertificate): true
       default: false
       }
   }
@@ -60,8 +62,9 @@ struct Attempts: Sendable {
     failure = nil
   }
 
-  /// Returns whether a new attempt should still wait, although the change was not needed meanwhile.
-  func isRecent(at now: Instant) -> Bool {
+  /// Returns whether to remember these attempts although no pass asks for the change any more. If
+  /// one asks again, the short pause after a write then still holds.
+  func shouldKeepPause(at now: Instant) -> Bool {
     isRunning || (now...now + Self.pauseAfterWrite).contains(notBefore)
   }
 

@@ -7,7 +7,7 @@ package import TraefikReports
 package enum Errand: Hashable, Sendable {
   /// The feature that owns one of these two kinds runs it.
   case volume(VolumeErrand)
-  case site(IngressErrand)
+  case ingress(IngressErrand)
   /// Runs the operator's program that switches a machine off.
   case switchOff(NodeID, outage: UInt64)
   /// Asks for the ports that the programs of a machine use.
@@ -23,10 +23,10 @@ package enum Errand: Hashable, Sendable {
   case readKubeletCA
 
   /// Whether it changes nothing, and so needs neither leadership nor a majority.
-  var isQuestion: Bool {
+  var isReadOnly: Bool {
     switch self {
-    case .volume(let errand): errand.isQuestion
-    case .site(let errand): errand.isQuestion
+    case .volume(let errand): errand.isReadOnly
+    case .ingress(let errand): errand.isReadOnly
     case .switchOff: false
     case .listPorts, .probe, .resolve, .connect, .connectToService, .readKubeletCA: true
     }

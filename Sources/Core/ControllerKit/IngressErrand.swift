@@ -17,5 +17,5 @@ package enum IngressErrand: Hashable, Sendable {
   /// Ends when the Secret has the certificate, or the order has failed.
   case orderCertificate(CertificateOrder)
 
-  var isQuestion: Bool { if case .orderCertificate = self { false } else { true } }
+  var isReadOnly: Bool { if case .orderCertificate = self { false } else { true } }
 }

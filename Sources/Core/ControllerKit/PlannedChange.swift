@@ -40,7 +40,7 @@ package struct PlannedChange: Sendable {
     return errand
   }
 
-  var isQuestion: Bool { errand?.isQuestion == true }
+  var isReadOnly: Bool { errand?.isReadOnly == true }
 }
 
 /// How one attempt at a change ended.

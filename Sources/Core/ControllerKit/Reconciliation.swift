@@ -43,7 +43,7 @@ package struct Reconciliation: Sendable {
   /// - Parameter isConfirmed: whether a majority has confirmed the log of the situation.
   package mutating func pass(in situation: Situation, isConfirmed: Bool) -> [PlannedChange] {
     plan(in: situation)
-    let changes = due.filter { isConfirmed || $0.isQuestion }
+    let changes = due.filter { isConfirmed || $0.isReadOnly }
     for change in changes { attempts[change.id, default: Attempts(at: change)].isRunning = true }
     return changes
   }
@@ -52,7 +52,7 @@ package struct Reconciliation: Sendable {
     var pass = ControllerPass(situation, replies: replies, attempts: attempts)
     controller.plan(&pass)
     let mayAct = situation.isLeading || !controller.needsLeadership
-    wanted = pass.changes.filter { mayAct || $0.isQuestion }
+    wanted = pass.changes.filter { mayAct || $0.isReadOnly }
     now = situation.now
     requestedWakeTime = pass.wakeTime
     prefetchedQueries = pass.prefetchedQueries
@@ -68,7 +68,7 @@ package struct Reconciliation: Sendable {
   private mutating func forgetUnwantedChanges() {
     for id in Set(attempts.keys).subtracting(wanted.map(\.id)) {
       attempts[id]?.reset()
-      if attempts[id]?.isRecent(at: now) == false { attempts[id] = nil }
+      if attempts[id]?.shouldKeepPause(at: now) == false { attempts[id] = nil }
     }
   }
 
@@ -97,7 +97,7 @@ package struct Reconciliation: Sendable {
   }
 
   /// Whether a change is due that may start only with a confirmed log.
-  package var needsConfirmation: Bool { due.contains { !$0.isQuestion } }
+  package var needsConfirmation: Bool { due.contains { !$0.isReadOnly } }
 
   /// Takes the outcome of a change that a pass has returned. A new pass is due afterwards.
   package mutating func finish(
@@ -127,9 +127,9 @@ package struct Reconciliation: Sendable {
   /// The changes that fail again and again, sorted by their actions.
   package var lastingFailures: [PersistentFailure] {
     let all = attempts.values.compactMap { attempts -> PersistentFailure? in
-      guard attempts.isLasting, let cause = attempts.failure else { return nil }
+      guard attempts.hasLastingError, let cause = attempts.failure else { return nil }
       return PersistentFailure(
-        action: attempts.action, cause: cause, isQuestion: attempts.isQuestion)
+        action: attempts.action, cause: cause, isReadOnly: attempts.isReadOnly)
     }
     return all.sorted { $0.action < $1.action }
   }
@@ -141,12 +141,12 @@ package struct PersistentFailure: Sendable {
   package let cause: ChangeFailure
   /// Whether a machine only fails to answer. Reports say anyway that it is out of contact, and it
   /// may be in maintenance, so that causes no alert.
-  package let isQuestion: Bool
+  package let isReadOnly: Bool
 
-  package init(action: String, cause: ChangeFailure, isQuestion: Bool = false) {
+  package init(action: String, cause: ChangeFailure, isReadOnly: Bool = false) {
     self.action = action
     self.cause = cause
-    self.isQuestion = isQuestion
+    self.isReadOnly = isReadOnly
   }
 
   package var alert: Alert { cause.alert(about: action) }

@@ -9,5 +9,5 @@ package enum VolumeErrand: Hashable, Sendable {
   /// Ends when the job has.
   case volumeJob(VolumeJob, on: NodeID)
 
-  var isQuestion: Bool { if case .findDirectory = self { true } else { false } }
+  var isReadOnly: Bool { if case .findDirectory = self { true } else { false } }
 }

@@ -20,10 +20,10 @@ extension NodeRecord {
   }
 
   /// Whether the node has no key. Such a node never contacts muster.
-  package var isKeyless: Bool { key == Self.placeholderKey(id) }
+  package var hasNoNodeKey: Bool { key == Self.placeholderKey(id) }
 
   /// The program that the node runs, with its version.
-  package var program: String { isKeyless ? version : "muster-" + reported.release }
+  package var program: String { hasNoNodeKey ? version : "muster-" + reported.release }
 }
 
 /// The component that a node's Kubernetes certificate is for.
@@ -112,7 +112,7 @@ extension Cluster {
       throw .nodeUnknown(issued.node.description, gone: departed(issued.node))
     }
     func refuse(_ why: String) -> Refusal { .certificateRefused(member.name, why: why) }
-    guard member.record.isKeyless else { throw refuse("it is not a MicroK8s worker") }
+    guard member.record.hasNoNodeKey else { throw refuse("it is not a MicroK8s worker") }
     guard CertificateUse(subject: issued.subject, of: member.name) != nil else {
       throw refuse("\(quoted(issued.subject)) is not a subject of that node")
     }

@@ -101,7 +101,7 @@ extension Cluster {
     guard let endpoints = promotion.endpoints else {
       throw .requestInvalid("it has no endpoints for \(member.name)")
     }
-    if member.record.isKeyless { throw .notPromotable(member) }
+    if member.record.hasNoNodeKey { throw .notPromotable(member) }
     var record = member.record
     record.role = .controlPlane
     record.endpoints = endpoints

@@ -306,7 +306,7 @@ extension HealthFacts {
 
   fileprivate var workers: (Bool, String) {
     let workers = cluster.nodes.filter {
-      $0.isActive && !$0.isControlPlane && !$0.record.isKeyless
+      $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey
     }
     guard !workers.isEmpty else { return (true, "no workers") }
     let problems = workers.compactMap { worker -> String? in

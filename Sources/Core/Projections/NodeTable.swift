@@ -102,7 +102,7 @@ package struct NodeTable: Hashable, Sendable {
         health?.hasLeader == true && observation == nil && member.datastoreRole == nil
         && age < NodeTable.joinGracePeriod
       // A MicroK8s worker has no agent, so only its Node can tell.
-      let isInContact = member.isActive && (status == .ready || member.record.isKeyless)
+      let isInContact = member.isActive && (status == .ready || member.record.hasNoNodeKey)
       let node = isInContact ? health?.kubernetes?.status(of: member) : nil
       var state = NodeTable.state(
         member, status: health?.observations[member.id]?.isLinkClosed == true ? .notReady : status,
@@ -137,7 +137,7 @@ package struct NodeTable: Hashable, Sendable {
     _ member: Member, isHere: Bool, observedHealth health: ObservedHealth?
   ) -> NodeRow.Status {
     guard member.isActive else { return .notReady }
-    if member.record.isKeyless { return .unknown }
+    if member.record.hasNoNodeKey { return .unknown }
     guard let health else {
       guard member.isControlPlane else { return .unknown }
       return member.isSuspected ? .notReady : .ready
@@ -162,7 +162,7 @@ package struct NodeTable: Hashable, Sendable {
     return switch status {
     case .ready: member.isControlPlane && member.datastoreRole == nil ? .joining : .ready
     case .notReady: isNew ? .joining : .notReady
-    case .unknown: isNew && !member.record.isKeyless ? .joining : .unknown
+    case .unknown: isNew && !member.record.hasNoNodeKey ? .joining : .unknown
     }
   }
 

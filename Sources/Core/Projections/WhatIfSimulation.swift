@@ -29,7 +29,7 @@ package struct WhatIfSimulation {
     var observation = observed ?? Observation(recorded: cluster)
     if observed == nil {
       let workers = cluster.nodes.filter {
-        $0.isActive && !$0.isControlPlane && !$0.record.isKeyless
+        $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey
       }
       observation.alive.formUnion(workers.map(\.id))
     }
@@ -51,7 +51,7 @@ package struct WhatIfSimulation {
   private var holdsQuorum: Bool { verdict.quorumHeld }
 
   private func isReachable(_ id: NodeID) -> Bool {
-    guard let member = cluster.node(id), !member.record.isKeyless else { return false }
+    guard let member = cluster.node(id), !member.record.hasNoNodeKey else { return false }
     return member.isControlPlane ? observation[id].isReachable : observation.alive.contains(id)
   }
 
@@ -104,7 +104,7 @@ package struct WhatIfSimulation {
   package mutating func promote(_ member: Member) {
     guard holdsQuorum, !alreadyHas(member, .controlPlane) else { return }
     // The node takes part in its promotion, so it must be reachable.
-    if member.isActive, !member.record.isKeyless, !isReachable(member.id) {
+    if member.isActive, !member.record.hasNoNodeKey, !isReachable(member.id) {
       return refusals.append(.nodeUnreachable(member.name))
     }
     let host = member.record.endpoints.cluster.host
@@ -204,7 +204,7 @@ package struct WhatIfSimulation {
 
   /// Makes lost nodes reachable again.
   package mutating func restore(_ members: [Member]) {
-    for member in members where member.isActive && !member.record.isKeyless {
+    for member in members where member.isActive && !member.record.hasNoNodeKey {
       observation[member.id] = initial[member.id] < .silent ? initial[member.id] : .fit
       observation.alive.insert(member.id)
     }

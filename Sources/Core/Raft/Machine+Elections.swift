@@ -6,7 +6,8 @@ extension Machine {
   /// Starts an ordinary election if this node may. A transfer needs no pre-vote, because the leader
   /// has agreed to be replaced.
   mutating func seekLeadership(isTransfer: Bool = false) {
-    guard !roleState.isLeader, mayCampaign, verifyConfigurationIsCurrent(), term < Message.limit - 1
+    guard !roleState.isLeader, mayCampaign, verifyConfigurationIsCurrent(),
+      term < Message.termAndIndexLimit - 1
     else { return }
     guard isTransfer || !awaitsVotes else { return leader = nil }
     open(VoteTally(isPreVote: options.preVote && !isTransfer), isTransfer: isTransfer)
@@ -58,7 +59,7 @@ extension Machine {
     guard case .candidate(var tally) = roleState, tally.isPreVote == response.isPreVote,
       response.rejected || !abstains || tally.isUnanimous
     else { return }
-    tally.record(peer, !response.rejected && !contradicts(response, of: peer))
+    tally.record(peer, !response.rejected && !recordIfDiverged(response, of: peer))
     switch tally.result(in: configuration) {
     case .pending: roleState = .candidate(tally)
     case .won where tally.isPreVote: open(VoteTally(isPreVote: false, among: tally.participants))

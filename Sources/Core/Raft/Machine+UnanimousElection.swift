@@ -1,7 +1,7 @@
 // Unanimous elections, for when too many voters abstain for a majority.
 //
 // A node that may have forgotten votes or acknowledgements abstains. So there may be no majority
-// although every node is up. Then a candidate asks all nodes with the log, voters and learners,
+// although every node is up. Then a candidate asks all members, voters and learners,
 // abstaining or not. This is safe:
 // - All of them durably promise to vote for nobody else in that term. So the term has one leader,
 //   and no earlier term can get one.
@@ -20,18 +20,19 @@ extension Machine {
   /// Starts a unanimous election for this node, which may be a learner.
   ///
   /// - Parameters:
-  ///   - missing: Nodes that a person gave up, with everything that only they have. The others must
-  ///     still be a majority.
+  ///   - missing: Members that an operator has declared lost. They are not asked, and entries that
+  ///     only they have are lost. The remaining members must still be a majority.
   ///   - others: Members that this log may not know yet. They must agree as well.
   mutating func campaignUnanimously(missing: [PeerID], others: [PeerID]) {
     guard !hasLeaderContact, !awaitsVotes, !log.awaitsSnapshot, configuration.contains(id),
-      term < Message.limit / 2, verifyConfigurationIsCurrent()
+      term < Message.termAndIndexLimit / 2, verifyConfigurationIsCurrent()
     else { return }
     restartElectionTimer()
     unanimousVote = UnanimousVote(candidate: id, term: term + Self.unanimousTermIncrement)
     contradictedBy = nil
     var participants = possibleMembers.filter { $0 == id || !missing.contains($0) }
     for other in others { participants.insertSorted(other) }
+    // As in a transfer of leadership, a peer votes although it has recently heard from a leader.
     open(VoteTally(isPreVote: true, among: participants), isTransfer: true)
   }
 
@@ -60,7 +61,7 @@ extension Machine {
 
   /// Returns whether the peer knows a committed entry that this log lacks or contradicts, and
   /// records the peer. Parts of the cluster have then diverged.
-  mutating func contradicts(_ response: Message.VoteResponse, of peer: PeerID) -> Bool {
+  mutating func recordIfDiverged(_ response: Message.VoteResponse, of peer: PeerID) -> Bool {
     // An entry that a snapshot has replaced here cannot be compared.
     guard !response.rejected, response.commit > 0, response.commit >= log.firstIndex - 1,
       !log.matches(response.commit, response.commitTerm)

@@ -17,29 +17,30 @@ extension Message {
   }
 
   /// The limit of terms and indexes. Adding to one below it never overflows.
-  static let limit: UInt64 = 1 << 62
+  static let termAndIndexLimit: UInt64 = 1 << 62
 
   /// The reason why no correct member can have sent this message; nil if one can.
   public var inconsistency: Inconsistency? {
-    if term >= Self.limit { return .termOutOfRange }
+    if term >= Self.termAndIndexLimit { return .termOutOfRange }
     switch body {
     case .append(let append): return inconsistency(of: append)
     case .appendResponse(let response):
-      return response.index < Self.limit && response.hint < Self.limit ? nil : .indexOutOfRange
+      return response.index < Self.termAndIndexLimit && response.hint < Self.termAndIndexLimit
+        ? nil : .indexOutOfRange
     case .vote(let vote):
       if term == 0 { return .termMissing }
-      if vote.lastIndex >= Self.limit { return .indexOutOfRange }
+      if vote.lastIndex >= Self.termAndIndexLimit { return .indexOutOfRange }
       return vote.lastTerm <= term ? nil : .termFromFuture
     case .voteResponse(let response):
-      return response.commit < Self.limit ? nil : .indexOutOfRange
+      return response.commit < Self.termAndIndexLimit ? nil : .indexOutOfRange
     case .heartbeat(let heartbeat):
       if term == 0 { return .termMissing }
-      return heartbeat.commit < Self.limit ? nil : .indexOutOfRange
+      return heartbeat.commit < Self.termAndIndexLimit ? nil : .indexOutOfRange
     case .snapshot(let snapshot): return inconsistency(of: snapshot)
     case .timeoutNow:
       return term > 0 ? nil : .termMissing
     case .readIndexResponse(let index, _):
-      return index < Self.limit ? nil : .indexOutOfRange
+      return index < Self.termAndIndexLimit ? nil : .indexOutOfRange
     case .heartbeatResponse, .transferLeader, .propose, .readIndex:
       return nil
     }
@@ -47,7 +48,7 @@ extension Message {
 
   private func inconsistency(of append: Append) -> Inconsistency? {
     if term == 0 { return .termMissing }
-    if append.previousIndex >= Self.limit || append.commit >= Self.limit {
+    if append.previousIndex >= Self.termAndIndexLimit || append.commit >= Self.termAndIndexLimit {
       return .indexOutOfRange
     }
     if append.previousTerm > term { return .termFromFuture }
@@ -65,7 +66,7 @@ extension Message {
 
   private func inconsistency(of snapshot: Snapshot) -> Inconsistency? {
     if term == 0 || snapshot.term == 0 { return .termMissing }
-    if snapshot.index == 0 || snapshot.index >= Self.limit { return .indexOutOfRange }
+    if snapshot.index == 0 || snapshot.index >= Self.termAndIndexLimit { return .indexOutOfRange }
     if snapshot.term > term { return .termFromFuture }
     let configuration = snapshot.configuration
     return configuration.inconsistency == nil && !configuration.voters.isEmpty

@@ -41,7 +41,7 @@ extension Replica {
   /// Counts a node that has just joined as in contact, even before its first message.
   private mutating func noteArrival(_ event: Event) {
     if case .nodePromoted(let promoted) = event { promotions[promoted.node] = now.monotonic }
-    guard isLeader, let node = event.joined?.node, !node.isKeyless else { return }
+    guard isLeader, let node = event.joined?.node, !node.hasNoNodeKey else { return }
     roleReconciler.workerContacts[node.id] = now.monotonic
   }
 

@@ -226,7 +226,7 @@ extension Replica {
     roleReconciler.workerContacts.compactMap { id, contact in
       let silence = now.monotonic.elapsed(since: contact)
       guard silence >= options.livenessWindow, let worker = cluster.node(id), worker.isActive,
-        !worker.isControlPlane, !worker.record.isKeyless
+        !worker.isControlPlane, !worker.record.hasNoNodeKey
       else { return nil }
       return Trouble(ofSilent: worker, since: now.wall - silence)
     }

@@ -58,11 +58,11 @@ struct ComponentFiles: Sendable {
       let certificates = try issuer.ca(root()).parts.map { new in
         // Each derivation has another signature.
         let kept = try? KubernetesCA(certificatePEM: old, privateKeyPEM: new.privateKeyPEM)
-        return try (kept ?? new).signerPEM()
+        return try (kept ?? new).signingCertificatePEM()
       }
       // The Kubernetes CA signs for the kubelets of MicroK8s.
       return try certificates.joined() + (issuer == .kubelet ? trusted() : "")
-    case .signer: return try root().signerPEM()
+    case .signer: return try root().signingCertificatePEM()
     case .serviceAccountKey: return try root().serviceAccountKey().privateKey
     case .serviceAccountPublicKey: return try root().serviceAccountKey().publicKey
     case .certificate(let kind): return try await certificate(kind, old: old)
@@ -81,7 +81,7 @@ struct ComponentFiles: Sendable {
       let own = OwnRuntime.configuration(programs: plan.machine.ownRuntime ?? "", directory)
       return try own + registries.logins()
     case .dnsConfiguration:
-      let zones = SettingKey.file(plan.settings[SettingKey.dnsZones])
+      let zones = SettingKey.fileDigest(in: plan.settings[SettingKey.dnsZones])
         .flatMap(SettingFiles(directory, as: node.role).read)
       return NodeDNS.configuration(
         plan, kubeconfig: path(.kubeconfig(.dns)),
@@ -110,7 +110,7 @@ struct ComponentFiles: Sendable {
       key.names == plan.names(of: kind)
     else { return nil }
     if node.role == .controlPlane {
-      return key.isSigned(by: try kind.signer(root()).signerPEM()) ? key : nil
+      return key.isSigned(by: try kind.signer(root()).signingCertificatePEM()) ? key : nil
     }
     return try kind == .kubelet || key.isSigned(by: trusted()) ? key : nil
   }
@@ -191,7 +191,7 @@ extension DataDirectory {
   package func kubeletCA() throws -> (certificates: String, root: String) {
     let root = try KubernetesCA.load(from: kubernetes)
     let derived = try CertificateKind.Issuer.kubelet.ca(root).parts.map {
-      try $0.signerPEM()
+      try $0.signingCertificatePEM()
     }
     return (derived.joined() + root.certificatePEM, root.certificatePEM)
   }

@@ -29,7 +29,8 @@ struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLite
   init(of component: Component, in settings: [String: String], path: (Digest) -> String) {
     flags = Setting.list(settings).compactMap { setting in
       guard let (owner, name) = SettingKey.flag(setting.key), owner == component else { return nil }
-      return Flag(name: name, value: SettingKey.file(setting.value).map(path) ?? setting.value)
+      return Flag(
+        name: name, value: SettingKey.fileDigest(in: setting.value).map(path) ?? setting.value)
     }
   }
 

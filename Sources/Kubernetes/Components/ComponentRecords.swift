@@ -108,7 +108,7 @@ extension DataDirectory {
     get throws {
       let settings = try ComponentRecords.load(self).settings(of: .apiserver)
       return Setting.list(settings).filter { $0.key.hasPrefix("secrets.") }
-        .compactMap { SettingKey.file($0.value) }.map { "\(settingFiles)/\($0)" }
+        .compactMap { SettingKey.fileDigest(in: $0.value) }.map { "\(settingFiles)/\($0)" }
     }
   }
 

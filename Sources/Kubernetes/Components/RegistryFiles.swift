@@ -23,7 +23,7 @@ package struct RegistryFiles {
   /// The text of each registry's `hosts.toml`.
   var hostFiles: [String: String] {
     let mirrors = values(SettingKey.registry)
-    let caFiles = values(SettingKey.registryCA).compactMapValues(SettingKey.file)
+    let caFiles = values(SettingKey.registryCA).compactMapValues(SettingKey.fileDigest)
     func trust(_ host: Substring) -> String {
       caFiles[String(host)].map { "ca = \(quoted(files.path($0)))\n" } ?? ""
     }
@@ -54,7 +54,7 @@ package struct RegistryFiles {
   /// Returns the passwords, as a part of containerd's configuration.
   func logins() throws -> String {
     try values(SettingKey.registryLogin).sorted { $0.key < $1.key }.map { host, value in
-      guard let bytes = SettingKey.file(value).flatMap(files.read) else {
+      guard let bytes = SettingKey.fileDigest(in: value).flatMap(files.read) else {
         throw Failure("the password of \(host) is missing; restart the agent to fetch it again")
       }
       let login = Data(bytes.prefix { $0 != UInt8(ascii: "\n") }).base64EncodedString()

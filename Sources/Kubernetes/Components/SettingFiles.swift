@@ -88,7 +88,7 @@ package struct SettingFiles: Sendable {
   /// Returns the API server's configuration for encrypted Secrets. Its first provider writes.
   func encryptionConfiguration(_ settings: [String: String]) throws(Failure) -> String {
     func provider(_ key: String) throws(Failure) -> [String] {
-      guard let digest = SettingKey.file(settings[key]) else { return [] }
+      guard let digest = SettingKey.fileDigest(in: settings[key]) else { return [] }
       guard let bytes = read(digest) else {
         throw Failure("\(path(digest)) is missing or damaged; restart the agent to fetch it again")
       }

@@ -29,7 +29,7 @@ package struct StorageSettings: Sendable {
       // Most files of settings are no keys.
       let found = files.read(digest).flatMap { try? SettingFiles.secretsKeys(in: $0) } ?? []
       for key in found { keys[key.name] = key.secret }
-      if digest == SettingKey.file(settings[SettingKey.secretsKey]) {
+      if digest == SettingKey.fileDigest(in: settings[SettingKey.secretsKey]) {
         currentEncryption = found.first.map { Self.provider + $0.name }
       }
     }

@@ -57,7 +57,7 @@ package struct ControllerGroup: NodeService {
 
   private func failureAlerts(of loops: [ControllerLoop]) -> [Alert] {
     loops.flatMap { loop -> [Alert] in
-      let failures = loop.lastingFailures.filter { !$0.isQuestion }
+      let failures = loop.lastingFailures.filter { !$0.isReadOnly }
       var alerts = failures.prefix(Self.alertLimit).map(\.alert)
       let rest = failures.count - alerts.count
       if rest > 0 { alerts[alerts.count - 1].text += " (and \(counted(rest, "more failure")))" }

@@ -24,7 +24,7 @@ package struct KubernetesObject: Sendable {
     /// The readiness that follows from the log: an active member that is not suspected is ready.
     var expectedStatus: NodeRow.Status {
       guard state == .active, suspectedSince == nil else { return .notReady }
-      return record.isKeyless ? .unknown : .ready
+      return record.hasNoNodeKey ? .unknown : .ready
     }
   }
 
@@ -276,7 +276,7 @@ package struct KubernetesObject: Sendable {
           ? "it is a member and does not answer" : "it is a member, and suspected to be down")
           + unknown, node.suspectedSince
       )
-    case .unknown where node.record.isKeyless:
+    case .unknown where node.record.hasNoNodeKey:
       return (
         "Unknown", "MembershipOnly",
         "it is a member that runs MicroK8s, and tells muster nothing" + unknown, nil

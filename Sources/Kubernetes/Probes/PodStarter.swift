@@ -13,12 +13,12 @@ package import Platform
 /// A container runtime, as the probes use it. Each call throws why it has failed.
 package protocol PodStarter: Sendable {
   /// Differs after a change of one of the programs with which pods start.
-  var mark: String { get async throws }
+  var fingerprint: String { get async throws }
   /// Asks the runtime for its version.
-  func greet() async throws
+  func ping() async throws
   /// Checks, without starting anything, that the kubelet can make the directories of a pod, and
   /// that the pods' cgroup is not frozen.
-  func checkMachine() async throws
+  func checkHostPrerequisites() async throws
   /// Starts a pod with nothing but its first container, and removes it.
   func startPod() async throws
 }
@@ -54,25 +54,25 @@ package struct RuntimeClient: PodStarter {
     self.clock = clock
   }
 
-  package var mark: String {
+  package var fingerprint: String {
     get async throws {
       try await LocalMachine.read(configurations) { directory in
         try (files + [socket] + PathReader.names(in: directory).map { "\(directory)/\($0)" }).map(
-          Self.mark
+          Self.fingerprint
         ).joined(separator: ",")
       }
     }
   }
 
-  private static func mark(of path: String) throws -> String {
+  private static func fingerprint(of path: String) throws -> String {
     try PathReader.status(of: path, followingLinks: true).map {
       "\($0.inode) \($0.mode) \($0.size) \($0.seconds) \($0.nanoseconds)"
     } ?? "none"
   }
 
-  package func greet() async throws { _ = try await call("Version", [], timeout: .seconds(4)) }
+  package func ping() async throws { _ = try await call("Version", [], timeout: .seconds(4)) }
 
-  package func checkMachine() async throws {
+  package func checkHostPrerequisites() async throws {
     try await LocalMachine.read(Self.kubeletDirectories[0]) { _ in try checkFiles() }
   }
 

@@ -90,7 +90,7 @@ package struct ProbeLedger: Sendable {
 
   /// Returns the time until the next round.
   /// - Parameter isWaiting: whether something could not be tried yet.
-  package func pause(isWaiting: Bool = false) -> Duration {
+  package func nextInterval(isWaiting: Bool = false) -> Duration {
     isWaiting || isUndecided ? Self.shortPause : Self.calmPause
   }
 }

@@ -9,7 +9,7 @@ package struct CertifiedKey: Sendable {
   package let pem: String
   private let certificate: Certificate
 
-  /// Returns nil unless the text has a certificate, at most one cross certificate, and its key.
+  /// Returns nil unless the text has a certificate and its key, and at most one cross certificate.
   package init?(pem: String) {
     guard let blocks = try? PEMDocument.parseMultiple(pemString: pem),
       (2...3).contains(blocks.count),
@@ -47,7 +47,7 @@ package struct CertifiedKey: Sendable {
 
 extension KubernetesCA {
   /// Returns the one certificate that signs, PEM.
-  package func signerPEM() throws -> String { try certificate.pem() }
+  package func signingCertificatePEM() throws -> String { try certificate.pem() }
 
   /// Certifies a new key. The certificate is valid from the CA's own start, so that it works
   /// on machines whose clocks are behind.

@@ -23,7 +23,7 @@ extension KubernetesCA {
     privateKeyPEM.split(separator: Self.keySeparator).compactMap { key in
       guard let whole = try? Self(certificatePEM: certificatePEM, privateKeyPEM: String(key))
       else { return nil }
-      return try? Self(certificatePEM: whole.signerPEM(), privateKeyPEM: String(key))
+      return try? Self(certificatePEM: whole.signingCertificatePEM(), privateKeyPEM: String(key))
     }
   }
 

@@ -7,9 +7,9 @@ import X509
 ///
 /// Nobody checks the certificate against a CA, and its dates do not matter: peers compare
 /// the SHA-256 of its public key with the log, and a joiner compares the SHA-256 of the whole
-/// certificate with CHECK. So nothing expires on a machine without a clock, and there is no
-/// CA whose theft would open the cluster. The private key leaves this type only for a file
-/// of mode 0600 and the TLS library.
+/// certificate with `pin`. So nothing expires on a machine without a clock, and there is no
+/// CA whose theft would open the cluster. The private key is written only to a file of mode
+/// 0600, and given to the TLS library.
 package struct NodeIdentity: Sendable {
   /// The certificate, DER.
   package let certificateDER: [UInt8]
@@ -21,8 +21,9 @@ package struct NodeIdentity: Sendable {
   package let certificateFingerprint: [UInt8]
   package let key: P256.Signing.PrivateKey
 
-  /// CHECK of a connection string: the first 32 hex digits of the certificate's fingerprint.
-  package var check: String { String(Hex.encode(certificateFingerprint).prefix(32)) }
+  /// The first 32 hex digits of the certificate's fingerprint. A join string ends with them, and
+  /// MicroK8s calls them `check`.
+  package var pin: String { String(Hex.encode(certificateFingerprint).prefix(32)) }
 
   /// Generates an identity with a key from the system's random source.
   package static func generate() throws -> NodeIdentity {
@@ -117,7 +118,7 @@ extension NodeIdentity {
     Array(SHA256.hash(data: der))
   }
 
-  /// Returns the SHA-256 of a DER certificate; CHECK is its first 32 hex digits.
+  /// Returns the SHA-256 of a DER certificate; `pin` is its first 32 hex digits.
   package static func fingerprint(ofCertificate der: [UInt8]) -> [UInt8] {
     Array(SHA256.hash(data: der))
   }

@@ -55,7 +55,7 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   }
 
   package var files: Set<Digest> {
-    Set(components.values.flatMap(\.values).compactMap(SettingKey.file))
+    Set(components.values.flatMap(\.values).compactMap(SettingKey.fileDigest))
   }
 }
 

@@ -48,7 +48,7 @@ extension DoctorCheck {
     },
     onState("SYS-05", "versions of the cluster") { facts, state in
       // A MicroK8s worker does not run muster.
-      let nodes = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
+      let nodes = state.nodes.filter { $0.isActive && !$0.record.hasNoNodeKey }
       let others = nodes.filter { $0.record.reported.release != Version.program }
       guard let first = others.first else { return .pass("all have \(Version.program)") }
       return .warn(

@@ -70,7 +70,9 @@ struct GivenSetting {
     if [SettingKey.secretsKey, SettingKey.nextSecretsKey].contains(key) {
       throw failure("muster makes \(key): muster kubernetes rotate-secrets-key", .refused)
     }
-    guard SettingKey.namesFile(key), let path = setting.value, SettingKey.file(path) == nil else {
+    guard SettingKey.namesFile(key), let path = setting.value,
+      SettingKey.fileDigest(in: path) == nil
+    else {
       if let why = SettingKey.problem(setting) { throw failure(why) }
       return (setting, nil)
     }

@@ -185,7 +185,7 @@ struct GetCommand: AsyncParsableCommand {
   /// Reads from the data directory, so the caller needs the right to read the file itself.
   private func fileContent(of key: String, _ value: String) throws -> String {
     guard let syntax = SettingTable.definition(of: key)?.syntax, syntax.isFile,
-      let digest = SettingKey.file(value)
+      let digest = SettingKey.fileDigest(in: value)
     else { throw Failure("\(escapedForDisplay(key)) names no file; leave out --content", .usage) }
     let directory = origin.agent.directory
     let path = SettingFiles(directory, as: .controlPlane).path(digest)

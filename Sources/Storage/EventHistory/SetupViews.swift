@@ -5,10 +5,12 @@ import Membership
 import PlainText
 
 extension Setting {
-  /// `key=value`, or `no key`.
+  /// `key=value`, or `no key`. Of a file it shows `sha256:` and twelve digits.
   var words: String {
     escapedForDisplay(
-      value.map { "\(key)=\(SettingKey.file($0) == nil ? summary : String($0.prefix(19)))" }
+      value.map {
+        "\(key)=\(SettingKey.fileDigest(in: $0) == nil ? summary : String($0.prefix(19)))"
+      }
         ?? "no \(key)")
   }
 }
@@ -85,7 +87,7 @@ extension SetupEvent {
     }
   }
 
-  /// Returns the event that led to this one.
+  /// Returns the index of the event that led to this one, and what that earlier event did.
   func cause(after setup: KubernetesSetup) -> (index: UInt64?, words: String) {
     switch self {
     case .rolloutAdvanced: (setup.rollout?.index, "began the rollout")
@@ -120,8 +122,8 @@ extension KubernetesSetup {
     func add(_ path: String, _ value: String, _ index: UInt64) {
       facts.append(Fact(path: path, value: value, origin: .index(index)))
     }
-    for (key, dated) in settings {
-      add("settings.\(key)", Setting(key, dated.value).summary, dated.index)
+    for (key, setting) in settings {
+      add("settings.\(key)", Setting(key, setting.value).summary, setting.index)
     }
     for range in nodeRanges.values where !range.value.address.isEmpty {
       let name = cluster.name(of: range.value.node)

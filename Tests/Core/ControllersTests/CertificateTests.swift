@@ -40,7 +40,7 @@ extension ControllerBench {
 
   var orders: [CertificateOrder] {
     host.errands.value.compactMap {
-      if case .site(.orderCertificate(let order)) = $0 { order } else { nil }
+      if case .ingress(.orderCertificate(let order)) = $0 { order } else { nil }
     }
   }
 
@@ -161,7 +161,7 @@ extension ControllerCase {
     let version = try #require(bench.api[KeySecret.self, "shop/own-tls"]).metadata.resourceVersion
     let now = bench.clock.wall
     bench.host.state.results[
-      .site(.readCertificate(ofSecret: "own-tls", namespace: "shop", version: version))] =
+      .ingress(.readCertificate(ofSecret: "own-tls", namespace: "shop", version: version))] =
       .success(.validity(now...now + day * 90))
     try await bench.settle()
     try bench.addSite("own", hosts: ["own.example"])
@@ -185,7 +185,7 @@ extension ControllerCase {
   @Test("A site whose redirect would lead to itself has none, also while it does not answer")
   func redirectLoop() async throws {
     let bench = try ControllerBench(.certificates)
-    let check = Errand.site(.findRedirectLoop(host: "shop.example"))
+    let check = Errand.ingress(.findRedirectLoop(host: "shop.example"))
     bench.host.state.results[check] = .success(.redirectLoop(true))
     bench.start()
     try await bench.wait(for: "the notice") { bench.alerts.contains { $0.contains("a proxy") } }

@@ -78,7 +78,7 @@ import Testing
       try await bench.nextPass()
     }
     #expect(bench.api.writes == [])
-    #expect(bench.host.errands.value.filter { !$0.isQuestion } == [])
+    #expect(bench.host.errands.value.filter { !$0.isReadOnly } == [])
 
     bench.host.state.isDeposed = false
     bench.host.state.hasMajority = true

@@ -171,7 +171,8 @@ extension ControllerBench {
     vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
     let bench = try ControllerBench.withTraefik(vault)
     let url = "http://vault.example/files/muster-check"
-    bench.host.state.results[.site(.request(url, at: .ipv4(0x0a00_0001)))] = .success(.status(200))
+    bench.host.state.results[.ingress(.request(url, at: .ipv4(0x0a00_0001)))] = .success(
+      .status(200))
     bench.host.state.pageStatus = 403
     try await bench.waitForAlert(with: "may be open", url)
   }

@@ -129,7 +129,7 @@ struct CertificateTests {
   @Test("Each node without a key has its own placeholder, and can be removed without force")
   func keyless() throws {
     #expect(NodeRecord.placeholderKey(NodeID(5)) != NodeRecord.placeholderKey(NodeID(6)))
-    #expect(worker(5).isKeyless && !record(5, .worker).isKeyless)
+    #expect(worker(5).hasNoNodeKey && !record(5, .worker).hasNoNodeKey)
     #expect(worker(5).program == "microk8s" && record(5).program == "muster-0.1.0")
     var harness = try makeHarness()
     harness.alive = []

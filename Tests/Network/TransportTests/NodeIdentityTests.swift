@@ -14,7 +14,7 @@ import Testing
     #expect(loaded.certificateDER == made.certificateDER)
     #expect(loaded.keyDigest == made.keyDigest)
     #expect(loaded.keyDigest.count == 32)
-    #expect(made.check.count == 32)
+    #expect(made.pin.count == 32)
     #expect(try scratch.mode("identity") == 0o700)
     #expect(try scratch.mode("identity/node.key") == 0o600)
     #expect(try scratch.mode("identity/node.crt") == 0o600)
@@ -123,7 +123,7 @@ import Testing
     let (_, fingerprint) = try run(
       "openssl", ["x509", "-in", path, "-noout", "-fingerprint", "-sha256"])
     let digits = fingerprint.filter { $0.isHexDigit || $0 == "=" }.split(separator: "=").last ?? ""
-    #expect(digits.lowercased().hasPrefix(identity.check))
+    #expect(digits.lowercased().hasPrefix(identity.pin))
     for purpose in ["sslserver", "sslclient"] {
       let (status, text) = try run(
         "openssl", ["verify", "-purpose", purpose, "-CAfile", path, path])

@@ -35,7 +35,7 @@ import Testing
     let recorder = Recorder<Received>()
     let (listener, address) = try await server(
       identity, certificates: certificates, recorder)
-    for check in [identity.check, identity.check.uppercased(), nil] {
+    for check in [identity.pin, identity.pin.uppercased(), nil] {
       let der = try await PinnedProbe.fetchCertificate(
         address, expectedFingerprint: check, timeout: .seconds(10))
       #expect(der == identity.certificateDER)
@@ -55,7 +55,7 @@ import Testing
     let recorder = Recorder<Received>()
     let (listener, address) = try await server(
       NodeIdentity.generate(), certificates: certificates, recorder)
-    for check in [identity.check, ""] {
+    for check in [identity.pin, ""] {
       let error = await #expect(throws: TransportError.self) {
         try await PinnedProbe.fetchCertificate(
           address, expectedFingerprint: check, timeout: .seconds(10))

@@ -23,7 +23,7 @@ package enum HandoverRules {
     -> [Member]
   {
     let absent = cluster.nodes.filter {
-      $0.isActive && !$0.isControlPlane && !$0.record.isKeyless && !health.isInContact(with: $0)
+      $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey && !health.isInContact(with: $0)
     }
     return absent.filter { worker in
       cluster.controlPlane.allSatisfy { $0.id == member.id || $0.roleIndex > worker.roleIndex }

@@ -17,7 +17,7 @@ enum RecoveryRules {
 
   /// Returns all control-plane nodes, and some workers from all ages of the cluster.
   static func surveyed(in tail: Cluster) -> [Member] {
-    let workers = tail.nodes.filter { $0.isActive && !$0.isControlPlane && !$0.record.isKeyless }
+    let workers = tail.nodes.filter { $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey }
     let step = max(1, (workers.count + surveyedWorkers - 1) / surveyedWorkers)
     return tail.controlPlane + stride(from: 0, to: workers.count, by: step).map { workers[$0] }
   }

@@ -29,7 +29,7 @@ enum RoleRules {
       try LeaveRules.requireOtherAPIServer(than: member.id, in: cluster, to: action)
     }
     if role == .worker { return .demote }
-    if member.record.isKeyless { throw Refusal.notPromotable(member) }
+    if member.record.hasNoNodeKey { throw Refusal.notPromotable(member) }
     return .promote
   }
 

@@ -91,7 +91,7 @@ enum RolloutRules {
     let kubelets = steps.filter { $0.component == .kubelet }.compactMap { cluster.node($0.node) }
     let restarted = plan.concernsOnlyNetwork ? [] : kubelets.map(\.record.kubernetes)
     var notes = [KubeletRestart.note(for: restarted)].compactMap(\.self)
-    let foreign = cluster.nodes.filter { $0.isActive && $0.record.isKeyless }
+    let foreign = cluster.nodes.filter { $0.isActive && $0.record.hasNoNodeKey }
     if !foreign.isEmpty { notes.append(RolloutMessages.runByMicroK8s(foreign)) }
     let changed = Set(plan.changes.map(\.key))
     for member in cluster.nodes {

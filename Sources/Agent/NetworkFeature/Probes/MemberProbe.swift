@@ -42,7 +42,7 @@ struct MemberProbe: Keeper {
     }
     for alert in ledger.alerts { pass.report(alert) }
     if others.isEmpty { pass.skip() }
-    pass.again(after: ledger.pause())
+    pass.again(after: ledger.nextInterval())
   }
 
   private func outcomes(with ids: Set<NodeID>, in cluster: Cluster) async

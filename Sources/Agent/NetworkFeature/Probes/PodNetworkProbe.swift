@@ -58,7 +58,7 @@ struct PodNetworkProbe: Keeper {
     defer {
       pass.report(state.ledger, as: condition, isWaiting: isWaiting)
       if probeTargets == nil { pass.skip() }
-      pass.again(after: state.ledger.pause(isWaiting: isWaiting))
+      pass.again(after: state.ledger.nextInterval(isWaiting: isWaiting))
     }
     let networks = shared.networks.value
     guard let probeTargets, isWaiting, let first = networks.first else { return closePorts() }

@@ -7,8 +7,8 @@ import Platform
 import Probes
 import Projections
 
-/// Starts a pod on this node: when the agent starts, when a program for pods has changed, and when
-/// a real pod gets no sandbox. In between, it only asks whether the runtime answers.
+/// Starts a pod on this node: when the agent starts, when the runtime's programs have changed, and
+/// when a real pod gets no sandbox. In between, it only asks whether the runtime answers.
 struct PodStartProbe: Keeper {
   let condition = ConditionID.startProbe
   let duty = "start a pod"
@@ -18,11 +18,11 @@ struct PodStartProbe: Keeper {
   /// Returns the UIDs of this node's pods that have no sandbox.
   let waitingPods: @Sendable () -> Set<String>
   var endWatch: @Sendable () -> Void = {}
-  /// They grow when the runtime may have become ready.
+  /// These signals cause a pass when the runtime may have become ready.
   var signals: [VersionSignal] = []
   var ledger = ProbeLedger()
-  /// With what a pod has last started, and which pods were waiting then.
-  var proof: (mark: String, waiting: Set<String>)?
+  /// The runtime's programs at the last successful start, and the pods that were stuck then.
+  var lastSuccess: (fingerprint: String, stuckPods: Set<String>)?
   /// The pods that waited in the last pass.
   var earlier: Set<String> = []
 
@@ -44,27 +44,32 @@ struct PodStartProbe: Keeper {
         try await attempt(with: starter)
         outcome = .passed
       } catch {
-        proof = nil
+        lastSuccess = nil
         outcome = .failed(alert(about: "\(error)", on: pass.node))
       }
     }
     ledger.note(outcome, of: Self.subject, at: pass.clock.now)
 
-    let isWaiting = if case .starting = runtime { true } else { false }
-    pass.report(ledger, as: condition, isWaiting: isWaiting)
+    let isRuntimeStarting = if case .starting = runtime { true } else { false }
+    pass.report(ledger, as: condition, isWaiting: isRuntimeStarting)
     if runtime == nil { pass.skip() }
     pass.again(
-      after: ledger.alerts.isEmpty ? ledger.pause(isWaiting: isWaiting) : Self.retryInterval)
+      after: ledger.alerts.isEmpty
+        ? ledger.nextInterval(isWaiting: isRuntimeStarting) : Self.retryInterval)
   }
 
   private mutating func attempt(with starter: any PodStarter) async throws {
     let waiting = waitingPods()
     let stuck = waiting.intersection(exchange(&earlier, with: waiting))
-    let mark = try await starter.mark
-    do { try await starter.greet() } catch { throw Failure("containerd does not answer: \(error)") }
-    try await starter.checkMachine()
-    if let proof, proof.mark == mark, stuck.isSubset(of: proof.waiting) { return }
+    let fingerprint = try await starter.fingerprint
+    do { try await starter.ping() } catch { throw Failure("containerd does not answer: \(error)") }
+    try await starter.checkHostPrerequisites()
+    if let lastSuccess, lastSuccess.fingerprint == fingerprint,
+      stuck.isSubset(of: lastSuccess.stuckPods)
+    {
+      return
+    }
     try await starter.startPod()
-    proof = (mark, stuck)
+    lastSuccess = (fingerprint, stuck)
   }
 }

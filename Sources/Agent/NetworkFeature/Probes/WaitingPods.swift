@@ -3,7 +3,7 @@ import KubernetesObjects
 import Logging
 import Platform
 
-/// Watches the pods of this node that have not started. The watch begins with the first question.
+/// Watches the pods of this node that have not started. The first call starts the watch.
 struct WaitingPods: Sendable {
   private let cache: ObjectCache
   private let query: ObjectQuery<Pod>

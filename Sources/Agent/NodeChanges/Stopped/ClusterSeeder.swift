@@ -205,7 +205,7 @@ package struct ClusterSeeder {
         }
         beginning.source = state.id.description
         beginning.time = state.lastTime.rfc3339
-        members = state.nodes.filter { $0.isActive && !$0.record.isKeyless }
+        members = state.nodes.filter { $0.isActive && !$0.record.hasNoNodeKey }
         hadDatastore = state.datastore != nil
         settingFiles = state.setup.files
         try inherit(state.oldestAPIServerRelease)

@@ -4,6 +4,6 @@ import NodeRuntime
 import Platform
 
 extension ActingAgent: InvitationAccess {
-  var certificateCheck: String { identity.check }
+  var certificateCheck: String { identity.pin }
   var invitationDrafts: Shared<InvitationDrafts> { agent.invitations }
 }

@@ -67,7 +67,7 @@ package struct Redirects {
   private func isProxied(_ host: String, earlier: Bool, _ pass: inout ControllerPass) -> Bool? {
     guard !host.hasPrefix("*") else { return false }
     let reply = pass.ask(
-      "look for a proxy in front of \(host)", .site(.findRedirectLoop(host: host)),
+      "look for a proxy in front of \(host)", .ingress(.findRedirectLoop(host: host)),
       every: .seconds(120))
     guard let reply else { return nil }
     guard case .redirectLoop(let isLoop?) = reply.result else { return earlier }

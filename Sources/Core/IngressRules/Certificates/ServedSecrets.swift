@@ -60,7 +60,7 @@ struct ServedSecrets {
   /// Raises an alert if the certificate in a Secret is in the last sixth of its life.
   static func announceEnd(of secret: Secret, _ advice: Handover, _ pass: inout ControllerPass) {
     let metadata = secret.metadata
-    let errand = Errand.site(
+    let errand = Errand.ingress(
       .readCertificate(
         ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion))
     let reply = pass.ask("read the certificate in \(secret.fullName)", errand)

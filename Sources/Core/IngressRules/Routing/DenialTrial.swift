@@ -40,7 +40,7 @@ struct DenialTrial {
   private mutating func status(of url: String, _ pass: inout ControllerPass) -> Int? {
     count += 1
     guard count <= Self.limit, let ingress = IngressController.address(&pass) else { return nil }
-    let reply = pass.ask("request \(url)", .site(.request(url, at: ingress)), every: interval)
+    let reply = pass.ask("request \(url)", .ingress(.request(url, at: ingress)), every: interval)
     guard case .status(let status) = reply?.result else { return nil }
     return status
   }

@@ -175,7 +175,7 @@ struct ProtectionCheck {
         ? "copy that Secret into \(namespace), and name the copy: \(pass.command("edit", ingress))"
         : "create that Secret in \(namespace)")
     guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
-    let errand = Errand.site(
+    let errand = Errand.ingress(
       .listKeys(
         ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion))
     guard case .keys(let keys) = pass.ask("read the Secret \(secret.fullName)", errand)?.result

@@ -62,7 +62,7 @@ struct TraefikObservation {
     noteChanges(of: all, pods: Self.choice(among: running.ready, pass.cluster), at: pass.now)
     guard !pods.isEmpty else { return otherDropped = [] }
     let reply = pass.ask(
-      "ask Traefik for its routes", .site(.listRoutes(ofOneOf: pods, path: api.routesPath)),
+      "ask Traefik for its routes", .ingress(.listRoutes(ofOneOf: pods, path: api.routesPath)),
       every: interval(at: pass.now))
     guard let reply else { return }
     switch reply.result {
@@ -82,7 +82,7 @@ struct TraefikObservation {
   func errors(_ pass: inout ControllerPass) -> TraefikLog {
     guard let reading else { return log }
     let reply = pass.ask(
-      "read the log of Traefik", .site(.readLog(ofPod: reading.pod)), since: reading.time)
+      "read the log of Traefik", .ingress(.readLog(ofPod: reading.pod)), since: reading.time)
     var all = log
     // Without an answer, the problem's advice is to read that log.
     if case .log(let latest) = reply?.result { all.merge(latest) }

@@ -33,8 +33,8 @@ extension KubernetesSetup {
   /// The programs that nodes get from the cluster; nil if each brings its own.
   package var programs: ProgramSet? { self[\.programs] }
 
-  /// Returns whether a component has turns in a rollout.
-  func hasTurns(_ component: Component, in plan: RolloutPlan) -> Bool {
+  /// Returns whether a component restarts in a rollout, and so needs a step on each node.
+  func needsSteps(_ component: Component, in plan: RolloutPlan) -> Bool {
     switch component {
     case .containerd: plan.task == .set || programs?.digests[component.rawValue] != nil
     case .dns: has(.dns) || plan.changes.contains { $0.key == AddOn.dns.rawValue }

@@ -40,9 +40,9 @@ package struct Rollout: Hashable, Sendable {
   package func steps(in cluster: Cluster) -> [RolloutStep] {
     let members = cluster.nodes
     guard plan.task != .reboot else {
-      return members.filter { $0.isActive && !$0.record.isKeyless }.map { RolloutStep($0, nil) }
+      return members.filter { $0.isActive && !$0.record.hasNoNodeKey }.map { RolloutStep($0, nil) }
     }
-    return plan.components.filter { cluster.setup.hasTurns($0, in: plan) }.flatMap { component in
+    return plan.components.filter { cluster.setup.needsSteps($0, in: plan) }.flatMap { component in
       members.filter { $0.runs(component) }.map { RolloutStep($0, component) }
     }
   }
@@ -68,8 +68,8 @@ package struct Rollout: Hashable, Sendable {
     return moved(to: next == nil ? .aborted : .reverting, next, because: position.problem)
   }
 
-  /// Returns the position after the current step has failed. Settings are taken back. Anything else
-  /// waits for a person, since the node has undone the step itself.
+  /// Returns the position after the current step has failed. A change of settings is reverted on
+  /// all nodes. Any other rollout pauses for the operator, since the node has undone its own step.
   package func failed(_ problem: String, in cluster: Cluster) -> RolloutPosition {
     if isReverting { return advanced(in: cluster) }
     return plan.task == .set && position.step != nil ? aborted(problem) : paused(problem)
@@ -81,7 +81,7 @@ package struct Rollout: Hashable, Sendable {
 
   package var resumed: RolloutPosition { moved(to: .running, position.step, because: "") }
 
-  /// Returns the position after an abort. A second one does not wait for the way back.
+  /// Returns the position after an abort. A second abort ends the reverting, too.
   package func aborted(_ why: String) -> RolloutPosition {
     let goesBack = plan.task == .set && position.step != nil && !isReverting
     return moved(to: goesBack ? .reverting : .aborted, goesBack ? position.step : nil, because: why)

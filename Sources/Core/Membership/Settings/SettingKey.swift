@@ -62,7 +62,7 @@ package enum SettingKey {
   package static func value(ofFile digest: Digest) -> String { "sha256:\(digest)" }
 
   /// Returns the file that a value stands for; nil if it is none.
-  package static func file(_ value: String?) -> Digest? {
+  package static func fileDigest(in value: String?) -> Digest? {
     value.flatMap { $0.hasPrefix("sha256:") ? Digest(String($0.dropFirst(7))) : nil }
   }
 
@@ -87,7 +87,7 @@ package enum SettingKey {
       return "the value of \(quoted(key)) must be printable text of at most \(valueLimit) bytes"
     }
     if let why = syntax.problem(key, value) { return why }
-    let lacksFile = syntax.isFile && file(value) == nil && value != "none"
+    let lacksFile = syntax.isFile && fileDigest(in: value) == nil && value != "none"
     return lacksFile ? "\(key) names a file" : nil
   }
 

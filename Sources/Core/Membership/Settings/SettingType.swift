@@ -62,7 +62,7 @@ extension SettingType<String?> {
   /// Any printable text, except what nodes would take for the digest of a file.
   package static var text: Self {
     let syntax = SettingSyntax(summary: "text") { key, value in
-      SettingKey.file(value) == nil ? nil : "\(key) is text, not the digest of a file"
+      SettingKey.fileDigest(in: value) == nil ? nil : "\(key) is text, not the digest of a file"
     }
     return Self(syntax: syntax) { $0 }
   }
@@ -133,7 +133,7 @@ extension SettingType where Value == Digest? {
   /// A file that goes to the nodes and into backups.
   package static var file: SettingType<Digest?> {
     let syntax = SettingSyntax(summary: "a file", isFile: true) { _, _ in nil }
-    return Self(syntax: syntax) { SettingKey.file($0) }
+    return Self(syntax: syntax) { SettingKey.fileDigest(in: $0) }
   }
 
   /// A file with keys.

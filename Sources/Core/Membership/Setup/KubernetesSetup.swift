@@ -1,7 +1,8 @@
 package import Basics
 import PlainText
 
-/// What the log says about the Kubernetes that muster runs.
+/// What the log says about the Kubernetes that muster runs: its settings and rollouts, users, pod
+/// ranges, outages of machines, volumes, and the archive of objects.
 package struct KubernetesSetup: Hashable, Sendable {
   /// A value, and the index of the event that brought it.
   package struct Indexed<Value: Hashable & Sendable>: Hashable, Sendable {
@@ -52,7 +53,7 @@ package struct KubernetesSetup: Hashable, Sendable {
   /// The files that some node needs or may come to need.
   package var files: Set<Digest> {
     let values = settings.values.map(\.value) + (openRollout?.plan.changes.map(\.value) ?? [])
-    return Set(values.compactMap(SettingKey.file))
+    return Set(values.compactMap(SettingKey.fileDigest))
   }
 
   /// Returns the settings with which a component of a member has to run now.

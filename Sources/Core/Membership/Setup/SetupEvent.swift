@@ -6,7 +6,7 @@ package import Basics
 /// A setting with its value, or a change of it.
 package struct Setting: Hashable, Codable, Sendable {
   package var key: String
-  /// Nil removes it. A file is named by its digest: see `SettingKey.file`.
+  /// Nil removes it. A file is named by its digest: see `SettingKey.fileDigest`.
   package var value: String?
 
   package init(_ key: String, _ value: String?) {

@@ -7,12 +7,12 @@ import Membership
 /// Kubernetes's own controllers would much later. It also runs the fence hook, and records which
 /// machines are back.
 package struct FailoverController: Controller {
-  /// Signs of life cause no pass, so the leader looks at them this often during an outage.
+  /// A node's heartbeat wakes no controller, so during an outage the leader plans this often.
   private static let lookInterval = Duration.milliseconds(250)
 
   package let name: String = "failover"
   /// By the index of the outage.
-  private var responses: [UInt64: OutageResponse] = [:]
+  private var handlers: [UInt64: OutageHandler] = [:]
   private var diversion = TrafficDiversion()
   private var deletedNodes = DeletedNodes()
 
@@ -21,15 +21,16 @@ package struct FailoverController: Controller {
   package mutating func plan(_ pass: inout ControllerPass) {
     diversion.plan(&pass)
     let outages = pass.cluster.setup.failover.outages.sorted { $0.key < $1.key }
-    let earlier = exchange(&responses, with: [:])
+    let earlier = exchange(&handlers, with: [:])
     for (id, outage) in outages {
       guard let member = pass.cluster.node(id) else { continue }
-      var response = earlier[outage.index] ?? OutageResponse(to: member, at: pass.now)
-      response.plan(outage, &pass)
-      responses[outage.index] = response
+      var handler = earlier[outage.index] ?? OutageHandler(to: member, at: pass.now)
+      handler.plan(outage, &pass)
+      handlers[outage.index] = handler
       if pass.situation.isLeading { pass.wake(at: pass.now + Self.lookInterval) }
     }
-    // The advice to fence a node must end with its outage, even if no API server answers.
+    // This pass must count as complete even if no API server answers. Otherwise the alerts of an
+    // outage that has ended would stay.
     guard let nodes = pass.listIfKnown(Node.all) else { return }
     liftFences(of: nodes, &pass)
     deletedNodes.plan(nodes, &pass)

@@ -28,7 +28,7 @@ struct TrafficDiversion: Sendable {
     let outages = pass.cluster.setup.failover.outages
     let missing = pass.situation.signs.missing.all(at: pass.now)
     for id in missing { watched[id] = pass.now + Self.aftermath }
-    // `OutageResponse` takes over once a machine is down.
+    // `OutageHandler` takes over once a machine is down.
     watched = watched.filter { $1 > pass.now && outages[$0] == nil }
     guard !watched.isEmpty else { return }
     pass.wake(at: pass.now + Self.lookInterval)

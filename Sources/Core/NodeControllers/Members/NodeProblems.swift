@@ -21,7 +21,7 @@ extension CachedObjects {
         problems[member.id] = "the kubelet has no rights in Kubernetes"
       } else if let node = nodes[member.name] {
         problems[member.id] = node.problem
-      } else if member.runs(.kubelet) || member.record.isKeyless {
+      } else if member.runs(.kubelet) || member.record.hasNoNodeKey {
         problems[member.id] = "the Node is missing"
       } else {
         problems[member.id] = "no kubelet runs there"

@@ -272,7 +272,7 @@ extension Pod {
 
 extension Member {
   /// Whether its release moves and saves volumes.
-  package var hasVolumeJobs: Bool { !record.isKeyless && !record.reported.precedes("0.4.0") }
+  package var hasVolumeJobs: Bool { !record.hasNoNodeKey && !record.reported.precedes("0.4.0") }
   /// Whether its release does so in groups.
   package var hasVolumeGroups: Bool { hasVolumeJobs && !record.reported.precedes("0.5.0") }
 }

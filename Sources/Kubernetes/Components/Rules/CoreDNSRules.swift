@@ -36,7 +36,8 @@ final class CoreDNSRules: ComponentRules {
 
   override func explained(_ line: String, on supervisor: isolated Supervisor) -> String {
     let node = supervisor.node
-    let digest = SettingKey.file(supervisor.records.settings(of: .dns)[SettingKey.dnsZones])
+    let digest = SettingKey.fileDigest(
+      in: supervisor.records.settings(of: .dns)[SettingKey.dnsZones])
     guard let zones = digest.flatMap(SettingFiles(node.directory, as: node.role).read) else {
       return line
     }

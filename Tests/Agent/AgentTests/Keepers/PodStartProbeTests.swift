@@ -14,11 +14,11 @@ private final class FakeRuntime: PodStarter {
   let isReadOnly = Shared(false)
   let starts = Shared(0)
 
-  var mark: String { programs.value }
+  var fingerprint: String { programs.value }
 
-  func greet() {}
+  func ping() {}
 
-  func checkMachine() throws { if isReadOnly.value { throw Failure("read-only") } }
+  func checkHostPrerequisites() throws { if isReadOnly.value { throw Failure("read-only") } }
 
   func startPod() throws {
     starts.withLock { $0 += 1 }

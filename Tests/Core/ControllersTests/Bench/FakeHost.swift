@@ -122,18 +122,18 @@ final class FakeHost: ControllerHost {
     case .volume(.trashDirectory): .noDirectory
     case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
-    case .site(.listKeys(let name, _, _)): .keys([name])
-    case .site(.readCertificate): .validity(nil)
-    case .site(.findRedirectLoop): .redirectLoop(false)
-    case .site(.request): .status(state.pageStatus)
-    case .site(.listRoutes):
+    case .ingress(.listKeys(let name, _, _)): .keys([name])
+    case .ingress(.readCertificate): .validity(nil)
+    case .ingress(.findRedirectLoop): .redirectLoop(false)
+    case .ingress(.request): .status(state.pageStatus)
+    case .ingress(.listRoutes):
       state.routes.map { .routes($0, pod: "traefik") } ?? .noAnswer("refused")
-    case .site(.readLog): .log(state.traefikLog)
+    case .ingress(.readLog): .log(state.traefikLog)
     case .listPorts: .ports(MachinePorts())
     case .probe: .addressIsFree(true)
     case .resolve(let host): .resolved(host)
     case .connect, .connectToService: .accepts(true)
-    case .site(.orderCertificate(let order)): .ordered(try state.ca(order))
+    case .ingress(.orderCertificate(let order)): .ordered(try state.ca(order))
     case .readKubeletCA: .ca(certificates: "CA \(errands.value.count)", root: "root")
     }
   }

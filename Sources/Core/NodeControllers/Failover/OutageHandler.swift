@@ -8,7 +8,7 @@ import Replication
 import VolumeRules
 
 /// What `FailoverController` does about one outage of one machine.
-struct OutageResponse: Sendable {
+struct OutageHandler: Sendable {
   private static let hookInterval = Duration.seconds(30)
   /// The time between two rounds of deletions, without and with a fence.
   private static let replacementInterval = Duration.seconds(10)
