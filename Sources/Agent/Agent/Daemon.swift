@@ -149,8 +149,8 @@ package final class Daemon: Sendable {
     await roles.releaseComponents(withdraws: true)
     if case .controlPlane(let node) = agent.mode {
       // An agent that restarts itself is back in a moment, and one that failed may not be able to.
-      if !mustRestart, case .success? = agent.outcome, await !node.giveUpOnlyVote() {
-        agent.logger.warning("the vote did not move in time: the cluster needs this node again")
+      if !mustRestart, case .success? = agent.outcome {
+        await ShutdownHandover(agent).run(on: node)
       }
       await node.handOver()
       // Answers long polls and ends streams.

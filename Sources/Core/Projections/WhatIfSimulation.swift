@@ -305,6 +305,8 @@ package struct WhatIfSimulation {
   }
 
   private mutating func elect(_ node: NodeID) {
+    // Only the former leader was about to stop.
+    observation.isLeaderStopping = false
     _ = apply(
       Envelope(
         time: cluster.lastTime, command: CommandID(high: 0, low: 0), fingerprint: 0, actor: "",

@@ -110,6 +110,9 @@ package enum API {
   /// For each channel of messages, whether this server has a quorum or has reported its loss.
   package static let quorumNews = Get<[String: String]>(
     .GET, "/v1/notifications/quorum", .peer, on: .cluster)
+  /// Succeeds once this server's disks have taken a write.
+  package static let diskTrial = Route<Nothing, Nothing>(
+    .POST, "/v1/disk-trial", .controlPlane, on: .cluster)
   package static let holdings = Get<NodeInventory>(.GET, "/v1/recovery", .anyKey, on: .cluster)
   package static let promise = Route<Nothing, Nothing>(
     .POST, "/v1/recovery/promise", .peer, on: .cluster)

@@ -48,6 +48,23 @@ extension ProgramInTrouble {
       }
     }
 
+    @Test("The only voter keeps its vote at a shutdown if the standby has just lost its power")
+    func standbyDiesBeforeShutdown() async throws {
+      try await withSandbox { sandbox in
+        let nodes = try await sandbox.startCluster(2)
+        try await nodes[1].putObject("/before", "1")
+        try await eventually("n2 is fit") {
+          try await nodes[0].run("what-if", "reboot", "n1").code == 0
+        }
+        // Its connections stay open, as after a power cut.
+        #expect(kill(try #require(nodes[1].agent).id, SIGSTOP) == 0)
+        #expect(try await nodes[0].stop() == 0)
+        nodes[1].kill()
+        try await nodes[0].start()
+        try await nodes[0].putObject("/after", "2")
+      }
+    }
+
     @Test("Of two servers, the standby takes writes while the voter is in maintenance or off")
     func twoServers() async throws {
       try await withSandbox { sandbox in

@@ -82,6 +82,7 @@ extension Routes {
         try await RejoinOperation(agent.acting, report: report).rejoin(body)
       },
       answer(API.acceptLoss) { _ in try await RecoveryQueries(agent).acceptLoss() },
+      perform(API.diskTrial) { _ in try await ShutdownHandover(agent).tryDisks() },
       answer(API.holdings) { try await RecoveryQueries(agent).inventory(for: $0.key) },
       perform(API.promise) {
         try await RecoverOperation(agent.acting).promise($0.query.number(.incarnation) ?? 0)
