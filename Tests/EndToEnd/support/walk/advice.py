@@ -10,7 +10,7 @@ READING = {
     *["events", "show", "diff", "blame", "why", "bisect", "timeline", "ui", "provider", "replay", "verify"],
     *["export", "bundle", "examine-log", "apiserver-proxy", "token list", "user list", "policy show", "images list"],
     *["kubernetes status", "kubernetes certificates", "kubernetes flags", "volume list", "digest-folder"],
-    *["datastore status", "datastore credentials", "datastore export", "history list"],
+    *["datastore status", "datastore credentials", "datastore export", "history list", "incidents"],
 }
 GROUPS = {"config", "datastore", "history", "images", "kubernetes", "maintenance", "policy", "token", "user", "volume"}
 
