@@ -22,8 +22,11 @@ package struct IncidentList: Sendable {
     incidents = all.filter { withPlanned || !$0.isPlanned(at: now) }
     omitted = all.count - incidents.count
     let start = try from.map { try history.firstIndex($0) - 1 } ?? 0
-    isIncomplete = try !history.state(at: min(max(start, history.first), history.head))
-      .recordsTrouble
+    let end = try to.map { try history.firstIndex($0) - 1 } ?? history.head
+    // Servers may have gone back to an older release in between.
+    isIncomplete = try [start, end].contains {
+      try !history.state(at: min(max($0, history.first), history.head)).recordsTrouble
+    }
     self.now = now
   }
 
