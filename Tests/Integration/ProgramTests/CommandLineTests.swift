@@ -24,7 +24,7 @@ extension Program {
       ["add-node", "--uses=-1"], ["add-node", "--worker", "--control-plane"],
       ["add-node", "--token", "abc"],
       ["add-node", "--token", "0011223344556677 899aabbccddeeff"],
-      ["events", "5..x"], ["events", "0"], ["events", "--since", "yesterday"],
+      ["events", "5..x"], ["events", "0"], ["events", "--since", "lately"],
       ["events", "--until", "2026-02-30T00:00:00Z"], ["events", "--follow", "--reverse"],
       ["agent", "--cluster-port", "x"], ["token", "revoke"],
     ]
@@ -143,11 +143,11 @@ extension Program {
         for (arguments, message) in [
           (["statsu"], "there is no command statsu; did you mean status?"),
           (["log"], "there is no command log; did you mean events?"),
-          (["events", "-15min.."], "\"-15min\""),
+          (["events", "-15mi.."], "\"-15mi\""),
         ] {
           let outcome = try await MusterProcess(arguments, in: sandbox.directory).result()
           #expect(outcome.code == 2 && outcome.err.contains(message), "\(arguments): \(outcome)")
-          #expect(!outcome.err.contains("now-15min"), "\(outcome)")
+          #expect(!outcome.err.contains("now-15mi"), "\(outcome)")
         }
       }
     }
