@@ -43,6 +43,14 @@ package enum ProviderReader {
       guard let field = server["address"], case .text(let text, _) = field.content else {
         throw TextError(line: server.line, "a server needs an address: HOST:PORT")
       }
+      // Both have several colons, for which the parser would give advice on IPv6.
+      if text.contains("://") {
+        throw TextError(line: field.line, "an address is HOST:PORT, not a URL")
+      }
+      if text.contains(",") {
+        throw TextError(
+          line: field.line, "give each server a line of its own: - address: HOST:PORT")
+      }
       let address: Address
       do throws(Address.Invalid) {
         address = try Address(parsing: text)

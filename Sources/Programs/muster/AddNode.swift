@@ -10,7 +10,14 @@ struct AddNode: AsyncParsableCommand {
     abstract: "Create an invitation and print the command to type on the node that joins.",
     discussion: """
       One invitation holds two secrets: the first admits a control-plane node or a worker, the \
-      second, in the line with --worker, a worker only. Secrets are shown here and never again.
+      second, in the line with --worker, a worker only. --uses counts both together. Secrets are \
+      shown here and never again: the cluster stores only their SHA-256.
+
+      The string is HOST:PORT/TOKEN/CHECK. CHECK is the beginning of the SHA-256 of the server's \
+      certificate, and a joining node sends its token only to a server with that certificate.
+
+      Unlike in MicroK8s, --token-ttl does not change how many nodes it admits. If --token is not \
+      in hex digits, the string has digits derived from it.
 
       Examples:
 

@@ -83,7 +83,8 @@ struct Enable: AsyncParsableCommand {
     discussion: """
       For the whole cluster. muster init turns on network, dns, hostpath-storage and \
       network-policy. For ingress and metrics-server, the nodes pull an image, and the command \
-      returns once the add-on answers.
+      returns once the add-on answers. With --force, network-policy lets existing NetworkPolicies \
+      take effect.
 
       Examples:
 

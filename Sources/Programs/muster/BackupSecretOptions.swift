@@ -12,8 +12,8 @@ import Platform
 struct BackupSecretOptions: ParsableArguments {
   @Option(
     file:
-      "A file with the key or passphrase; - for standard input (default: backup.key in the data "
-      + "directory, else the command asks).")
+      "A file with the key or passphrase, of 12 bytes or more; - for standard input (default: "
+      + "backup.key in the data directory, else the command asks).")
   var keyFile: String?
   @Flag(help: "Ask for a passphrase, although there is a backup.key.")
   var passphrase = false

@@ -1,15 +1,21 @@
 // Accepts command lines as people type them: options before the command, a command in two words or
-// in capital letters, a word processor's long dashes. The parser gets the standard form.
+// in capital letters, attached values, a word processor's long dashes. The parser gets the standard
+// form.
 
 import ArgumentParser
-import EventHistory
-import Membership
-import PlainText
-import Platform
 
 enum CommandLineArguments {
+  /// The short options that take a value, and those that do not. No letter is of both kinds.
+  private static let valueLetters = "lnot"
+  private static let flagLetters = "Afwy"
+  /// The commands whose arguments are another program's.
+  private static let clients = ["kubectl", "helm", "ctr"]
+  /// The commands in which a word that is no subcommand is an argument of `list`.
+  private static let listsWithArguments = ["history", "volume"]
+  private static let abbreviations = ["ls": "list", "rm": "remove"]
+
   /// Returns the command line in the order that the parser expects: the command, then its options.
-  /// - Throws: `ValidationError` with the nearest command if there is none of that name.
+  /// - Throws: `ValidationError` with advice if there is no command of that name.
   static func normalized(_ typed: [String]) throws -> [String] {
     // The shell asks for completions.
     if typed.first == "---completion" { return typed }
@@ -41,7 +47,14 @@ enum CommandLineArguments {
       throw ValidationError(
         "to list backups: muster volume list. To save to that file: muster backup ./\(word)")
     }
-    if !path.isEmpty { return path + options + rest }
+    if let name = path.first {
+      if clients.contains(name) { return path + options + rest }
+      if !commands.isEmpty, !listsWithArguments.contains(name), let word = rest.first, word != "--"
+      {
+        throw unknown(word, after: path, among: commands)
+      }
+      return path + withSeparateValues(options + rest)
+    }
     guard let word = rest.first, word != "help" else { return arguments }
     // `promote NODE` means `role NODE control-plane`.
     if let role = ["promote": "control-plane", "demote": "worker"][word.lowercased()] {
@@ -51,7 +64,20 @@ enum CommandLineArguments {
       }
       return ["role"] + words + [role]
     }
-    throw unknown(word)
+    throw unknown(word, after: [], among: commands)
+  }
+
+  /// Turns `-nshop` into `-n=shop`. The parser would find `-h` in it, and print the help.
+  private static func withSeparateValues(_ words: [String]) -> [String] {
+    let end = words.firstIndex(of: "--") ?? words.endIndex
+    return words[..<end].map { word in
+      guard word.hasPrefix("-"), let letter = word.dropFirst().first, valueLetters.contains(letter)
+      else { return word }
+      let value = word.dropFirst(2)
+      // `-nf 5` is two options, with the value in the next word.
+      let isGroup = value.count == 1 && flagLetters.contains(value)
+      return value.isEmpty || value.hasPrefix("=") || isGroup ? word : "-\(letter)=\(value)"
+    } + words[end...]
   }
 
   /// Returns the command that the next one or two words name (`add node`), and the number of words.
@@ -62,7 +88,7 @@ enum CommandLineArguments {
       let typed = simplified(words.prefix(count).joined())
       let found = commands.first {
         let name = simplified($0.configuration.commandName ?? "")
-        return name == typed || name == typed + "s"
+        return name == typed || name == typed + "s" || name == abbreviations[typed]
       }
       if let found { return (found, count) }
     }
@@ -74,31 +100,13 @@ enum CommandLineArguments {
     name.lowercased().filter { $0 != "-" && $0 != "_" }
   }
 
-  /// Names that people know from other programs.
-  private static let synonyms = [
-    "log": "events", "logs": "events", "get": "nodes", "list": "nodes",
-    "add": "add-node", "invite": "add-node", "remove": "remove-node",
-    "delete": "remove-node", "rm": "remove-node",
-  ]
-
-  private static func unknown(_ word: String) -> ValidationError {
-    let others = [
-      "inspect": "muster doctor checks this machine; muster bundle packs a report for others",
-      "refresh-certs": "muster renews certificates by itself",
-      "drain": "to move the pods off a node: muster maintenance enter NODE --drain",
-      "cordon": "muster kubectl cordon NODE",
-      "uncordon": "after a drain: muster maintenance exit NODE. Else: muster kubectl uncordon NODE",
-      "uninstall": "muster leave takes this node out"
-        + (PackageInstaller.current == .apt
-          ? "; apt purge muster then deletes all but volumes" : "")
-        ,
-    ]
-    if let advice = others[word.lowercased()] {
-      return ValidationError("there is no command \(word): \(advice)")
-    }
-    let names = Muster.configuration.subcommands.compactMap { $0.configuration.commandName }
-    let near = synonyms[word.lowercased()] ?? nearest(word, in: names + ["help"]).first ?? "help"
-    return ValidationError("there is no command \(shellQuoted(word)); did you mean \(near)?")
+  private static func unknown(
+    _ word: String, after path: [String], among commands: [any ParsableCommand.Type]
+  ) -> ValidationError {
+    let names = commands.filter { $0.configuration.shouldDisplay }
+      .compactMap { $0.configuration.commandName }
+    return ValidationError(
+      Suggestions.unknownCommand(word, after: path, among: names + (path.isEmpty ? ["help"] : [])))
   }
 
   /// Restores dashes that a word processor changed: `—worker` was `--worker`, `–15m` was `-15m`.

@@ -3,6 +3,7 @@
 import AgentAPI
 import ArgumentParser
 import NodeFiles
+import Platform
 
 extension CompletionKind {
   /// The names of the cluster's nodes.
@@ -23,10 +24,47 @@ extension CompletionKind {
     }
   }
 
+  /// The words of kubectl or Helm, which the program knows itself.
+  static func words(of program: String) -> CompletionKind {
+    .custom { typed, index, start in
+      let before = typed.prefix(index).drop { $0 != program }.dropFirst()
+      // A completion must not print errors.
+      return (try? await ClientCompletion.words(of: program, after: Array(before), start)) ?? []
+    }
+  }
+
   private static func asking(
     _ words: @escaping @Sendable (TypedLine) async -> [String]
   ) -> CompletionKind {
     .custom { typed, index, _ in await words(TypedLine(before: Array(typed.prefix(index)))) }
+  }
+}
+
+/// Asks a program through the command `__complete` of Go's library Cobra.
+private enum ClientCompletion {
+  /// Bits of the number in the answer's last line: no files fit; the words are file extensions.
+  private static let noFiles = 4
+  private static let extensions = 8
+
+  static func words(of name: String, after before: [String], _ start: String) async throws
+    -> [String]
+  {
+    // bash passes `--namespace=shop` as three words.
+    let program = try ClientProgram(before.filter { $0 != "=" }, taking: ["--at"])
+    guard let path = program.find(name) else { return [] }
+    var options = ProgramOptions(limit: .seconds(3), inheritsEnvironment: true)
+    options.variables["KUBECONFIG"] = program.directory.kubeconfig
+    var lines = try await LocalMachine.run([path, "__complete"] + program.words + [start], options)
+      .split(separator: "\n")
+    guard let bits = lines.popLast().flatMap({ Int($0.dropFirst()) }) else { return [] }
+    var words = lines.map { String($0.prefix { $0 != "\t" }) }
+    if bits & extensions != 0 || words.isEmpty && bits & noFiles == 0 {
+      let directory = start.lastIndex(of: "/").map { String(start[...$0]) } ?? ""
+      words = try await LocalMachine.names(in: directory.isEmpty ? "." : directory)
+        .map { directory + $0 }
+    }
+    // bash expands these words, and the name of a Role may be `$(reboot)`.
+    return words.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "-_./:=@,".contains($0) } }
   }
 }
 

@@ -6,7 +6,8 @@ import Platform
 struct Config: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config",
-    abstract: "Print this node's kubeconfig; config show: its options.",
+    abstract: "Print this node's kubeconfig.",
+    usage: "muster config [--data-dir <dir>]",
     discussion: """
       On a control-plane node it holds the administrator's certificate and key and can be used \
       anywhere: keep it secret. On a worker it uses the worker's proxy and the node's own key, so \
@@ -15,7 +16,6 @@ struct Config: AsyncParsableCommand {
       Examples:
 
         muster config > kubeconfig
-        muster config show
       """, subcommands: [ConfigShow.self])
 
   @OptionGroup var agent: LocalAgent

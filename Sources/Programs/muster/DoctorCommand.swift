@@ -1,5 +1,6 @@
 import ArgumentParser
 import Doctor
+import PlainText
 
 struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(
@@ -32,8 +33,17 @@ struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
     }
   }
 
+  private static var listDocument: JSONValue {
+    let checks = zip(Diagnosis.ids, Diagnosis.list.split(separator: "\n")).map { id, line in
+      JSONValue.object([
+        ("id", .string(id)), ("title", .string(TypedValue.trimmed(line.dropFirst(id.count)))),
+      ])
+    }
+    return .answer([("checks", .array(checks))])
+  }
+
   func run() async throws {
-    if list { return Terminal.out(Diagnosis.list) }
+    if list { return output.print(Diagnosis.list, Self.listDocument) }
     let diagnosis = await Diagnosis.examine(agent.directory, only: check)
     switch output.format {
     case .pretty: Terminal.out(diagnosis.text(showsAll: all || check != nil, on: Terminal.screen))

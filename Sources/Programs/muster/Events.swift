@@ -4,6 +4,7 @@ import EventHistory
 import Membership
 import NodeFiles
 import Platform
+import Projections
 import Reports
 
 struct Events: AsyncParsableCommand {
@@ -106,19 +107,19 @@ struct Events: AsyncParsableCommand {
     let isShort = !follow && limit.map { $0 <= 1000 } ?? false
     var shortList: [EventLine] = []
     var text = EventText(isJSON: format == .json, names: isShort ? [] : try history.nodeNames())
-    if !isShort { output.write(text.header ?? "") }
+    if !isShort { output.write(header(of: text)) }
     var isEmpty = true
     try eventReader.lines(
       filter, of: history, limit: limit.map { Int($0) } ?? .max,
       newest: follow || range?.from == nil, reversed: reverse
     ) {
-      if isShort { shortList.append($0) } else { output.write(text.line($0)) }
+      if isShort { shortList.append($0) } else { output.write(row($0, of: text)) }
       isEmpty = false
     }
     if isShort {
       text.fit(shortList)
-      output.write(text.header ?? "")
-      for line in shortList { output.write(text.line(line)) }
+      output.write(header(of: text))
+      for line in shortList { output.write(row(line, of: text)) }
     }
     output.flush()
     // Nothing is known about events after the damage, which is reported instead.
@@ -131,6 +132,15 @@ struct Events: AsyncParsableCommand {
     if follow { try await follow(reader, &eventReader, filter, text) }
   }
 
+  private static let screen = Terminal.screen
+  private var isForScreen: Bool { format == .pretty && Self.screen.isTerminal }
+
+  private func header(of table: EventText) -> String { isForScreen ? "" : table.header ?? "" }
+
+  private func row(_ line: EventLine, of table: EventText) -> String {
+    isForScreen ? Self.screen.text(of: line) : table.line(line)
+  }
+
   /// Prints new events, each once.
   private func follow(
     _ reader: HistoryReader, _ eventReader: inout EventReader, _ filter: EventFilter,
@@ -141,7 +151,7 @@ struct Events: AsyncParsableCommand {
     while let (history, from) = try await follower.next() {
       var more = filter
       more.from = max(filter.from, from)
-      try eventReader.lines(more, of: history) { Terminal.out(text.line($0)) }
+      try eventReader.lines(more, of: history) { Terminal.out(row($0, of: text)) }
     }
   }
 

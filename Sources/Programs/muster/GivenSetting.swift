@@ -54,14 +54,23 @@ struct GivenSetting {
       let content = TypedValue.trimmed(line)
       if content.isEmpty || content.hasPrefix("#") { return nil }
       // As in `args/`, a blank and # begin a comment.
-      let end = content.firstRange(of: " #")?.lowerBound ?? content.endIndex
+      let comments = [" #", "\t#"].compactMap { content.firstRange(of: $0)?.lowerBound }
+      let end = comments.min() ?? content.endIndex
       return try GivenSetting(String(content[..<end]), at: "\(escapedForDisplay(path)):\(number)")
     }
   }
 
+  /// Returns why no rollout can have a setting; nil if one can.
+  static func problem(_ setting: Setting) -> String? {
+    SettingTable.definition(of: setting.key) == nil
+      ? Suggestions.unknownSetting(setting.key) : SettingKey.problem(setting)
+  }
+
   /// Returns a failure that begins with the file and the line.
   func failure(_ why: String, _ exitCode: ExitStatus = .usage) -> Failure {
-    Failure(place.map { "\($0): \(why)" } ?? why, exitCode)
+    let isQuoted = setting.value?.first.map { "\"'".contains($0) } == true
+    let message = why + (isQuoted ? "\nQuotes are part of the value, so leave them out" : "")
+    return Failure(place.map { "\($0): \(message)" } ?? message, exitCode)
   }
 
   /// Returns the change as the log takes it, and the content of the file that it names.
@@ -73,7 +82,7 @@ struct GivenSetting {
     guard SettingKey.namesFile(key), let path = setting.value,
       SettingKey.fileDigest(in: path) == nil
     else {
-      if let why = SettingKey.problem(setting) { throw failure(why) }
+      if let why = Self.problem(setting) { throw failure(why) }
       return (setting, nil)
     }
     // What is wrong with the key comes before what is wrong with the file.

@@ -17,7 +17,8 @@ struct Helm: AsyncParsableCommand {
         muster helm list
       """)
 
-  @Argument(parsing: .captureForPassthrough, help: "Arguments for Helm.")
+  @Argument(
+    parsing: .captureForPassthrough, help: "Arguments for Helm.", completion: .words(of: "helm"))
   var arguments: [String] = []
 
   func run() async throws {

@@ -116,7 +116,8 @@ struct HistoryCommand: AsyncParsableCommand {
       commandName: "forget", abstract: "Remove all values of an object from every node's archive.",
       discussion: """
         Who changed it, and when, stays. The object itself is not deleted, and what is written to \
-        it later is archived again. This cannot be undone.
+        it later is archived again. This cannot be undone. Without --namespace, the object is in \
+        default.
 
         Examples:
 

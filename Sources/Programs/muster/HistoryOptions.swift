@@ -66,7 +66,7 @@ struct OutputOptions: ParsableArguments {
 
   func print(_ text: @autoclosure () -> String, _ document: @autoclosure () -> JSONValue) {
     switch format {
-    case .pretty: Terminal.out(text())
+    case .pretty: Terminal.out(Terminal.screen.fitted(text()))
     case .json: Terminal.out(document().json)
     case .yaml: Terminal.out(document().yaml)
     }

@@ -23,7 +23,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       storage class. Other machines need only muster join. After an interruption, repeat it.
 
       The name, the address, the ranges and the domain are kept in agent.yaml. The ranges cannot \
-      be changed later.
+      be changed later. An unusable value ends it before the download (exit code 2). An existing \
+      node refuses other values than it has (exit code 6), except for --listen.
 
       Examples:
 
@@ -41,7 +42,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   @OptionGroup var node: AgentFlags<Self>
   @Option(
     help: ArgumentHelp(
-      "The release, like 1.35 or 1.35.2 (default: \(Download.defaultRelease)).",
+      "The release, like 1.35, 1.35.2 or 1.35/stable (default: \(Download.defaultRelease)).",
       valueName: "release"))
   var version: String?
   @OptionGroup var source: SourceOption

@@ -26,7 +26,9 @@ struct Kubectl: AsyncParsableCommand {
         muster kubectl --at 02:30Z get pods -A
       """)
 
-  @Argument(parsing: .captureForPassthrough, help: "Arguments for kubectl.")
+  @Argument(
+    parsing: .captureForPassthrough, help: "Arguments for kubectl.",
+    completion: .words(of: "kubectl"))
   var arguments: [String] = []
 
   func run() async throws {

@@ -2,6 +2,7 @@
 
 import AgentAPI
 import ArgumentParser
+import Basics
 import NodeFiles
 import NodeOptions
 import Platform
@@ -60,8 +61,9 @@ extension ArgumentHelp {
 extension Option<Duration> {
   /// An option that takes a duration like `90s` or `5m`.
   init(wrappedValue: Duration, name: NameSpecification = .long, duration help: String) {
+    let text = "\(help) (default: \(wrappedValue.wholeSeconds)s)"
     self.init(
-      wrappedValue: wrappedValue, name: name, help: ArgumentHelp(help, valueName: "duration"),
+      wrappedValue: wrappedValue, name: name, help: ArgumentHelp(text, valueName: "duration"),
       transform: { try DurationText.parse($0) })
   }
 }

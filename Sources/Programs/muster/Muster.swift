@@ -37,7 +37,7 @@ struct Muster: AsyncParsableCommand {
         name: "Node",
         subcommands: [
           StartCommand.self, StopCommand.self, Leave.self, Reset.self, KubernetesCommand.self,
-          AgentCommand.self,
+          AgentCommand.self, AgentOptionsCommand.self,
         ]),
       CommandGroup(
         name: "Cluster",
@@ -67,7 +67,9 @@ struct Muster: AsyncParsableCommand {
           Timeline.self, UI.self, ProviderCommand.self, Replay.self, Verify.self, Export.self,
           Import.self,
         ]),
-      CommandGroup(name: "Other", subcommands: [APIServerProxy.self, VersionCommand.self]),
+      CommandGroup(
+        name: "Other",
+        subcommands: [APIServerProxy.self, CompletionCommand.self, VersionCommand.self]),
     ])
 
   /// The help that fits a screen of 24 lines.
@@ -128,6 +130,7 @@ struct Muster: AsyncParsableCommand {
       var words = try CommandLineArguments.normalized(Array(CommandLine.arguments.dropFirst()))
       if [[], ["--help"], ["-h"], ["help"]].contains(words) { return Terminal.out(overview) }
       if words == ["help", "all"] { words = ["--help"] }
+      if words == ["help", "settings"] { return Terminal.out(SetCommand.settingsHelp) }
       if words == ["--version"] { return Terminal.out(Version.program + "\n") }
       var command = try await root(for: words.first).asyncParseAsRoot(words.map(Self.escapedTime))
       warns = !(type(of: command) is any ReportsFaultTolerance.Type)

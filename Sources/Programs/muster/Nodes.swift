@@ -8,6 +8,9 @@ struct Nodes: AsyncParsableCommand {
     commandName: "nodes",
     abstract: "List the nodes, as kubectl get nodes does.",
     discussion: """
+      VERSION is muster's. Where muster runs Kubernetes, a node is Ready only if its Node is. \
+      Otherwise a further column, and the key reason in JSON and YAML, say why not.
+
       Examples:
 
         muster nodes -o wide

@@ -6,16 +6,10 @@ import Membership
 import PlainText
 import Platform
 
-extension PolicyRow {
-  fileprivate var helpLine: String {
-    "\(definition.name): \(definition.syntax.summary) (default: \(value(Policy())))\n"
-      + "    \(definition.help)"
-  }
-}
-
 struct PolicyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "policy", abstract: "Show and change how many nodes vote and stand by.",
+    commandName: "policy", abstract: "Show how many nodes vote and stand by.",
+    discussion: "To change that: muster set voters=5",
     subcommands: [ShowPolicy.self, SetPolicy.self], defaultSubcommand: ShowPolicy.self)
 
   struct ShowPolicy: AsyncParsableCommand {
@@ -43,35 +37,39 @@ struct PolicyCommand: AsyncParsableCommand {
     static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
 
     let row: PolicyRow
+    /// What follows an equals sign.
+    let value: String?
 
     init?(argument: String) {
-      guard let row = PolicyRow(named: argument) else { return nil }
+      let setting = Setting(typed: argument)
+      guard let row = PolicyRow(named: setting?.key ?? argument) else { return nil }
       self.row = row
+      value = setting?.value
     }
   }
 
+  /// Also an older spelling of `muster set`, which the help does not show.
   struct SetPolicy: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "set",
-      abstract: "Change a setting, for the whole cluster.",
-      discussion: """
-        \(SettingTable.policy.map(\.helpLine).joined(separator: "\n"))
-
-        Examples:
-
-          muster policy set voters 5
-          muster policy set suspect-after 20s --reason "slow network"
-        """)
+      abstract: "Change a setting of the policy, as muster set does.", shouldDisplay: false)
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var timeout: TimeoutOption
     @Argument(help: "The setting.")
     var setting: SettingName
-    @Argument(help: "Its new value.")
-    var value: String
+    @Argument(help: ArgumentHelp("Its new value.", valueName: "value"))
+    var separateValue: String?
     @Option(help: .reason)
     var reason = ""
     @OptionGroup var confirmation: ConfirmationOptions
+
+    private var value: String { setting.value ?? separateValue ?? "" }
+
+    func validate() throws {
+      guard (setting.value == nil) == (separateValue == nil) else { return }
+      throw ValidationError("give one value, like: muster set voters=5")
+    }
 
     func run() async throws {
       guard let proposal = PolicyProposal(setting.row, typed: value) else {

@@ -17,7 +17,10 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
       muster rejoin is run there.
 
       While a quorum answers, it changes nothing and exits with 3. If only the datastore has lost \
-      its quorum, it needs --accept-loss.
+      its quorum, it needs --accept-loss. It exits with 6 on a worker, and with 1 without an \
+      agent, on a node that is not a member, and unless you answer yes.
+
+      In JSON, its advice is guide, with the keys found, lost, command, place and note.
 
       Examples:
 

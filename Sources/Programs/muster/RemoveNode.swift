@@ -9,7 +9,7 @@ struct RemoveNode: AsyncParsableCommand {
     discussion: """
       A node that left or has been unreachable for 30 s needs no --force; one that is alive should \
       run muster leave itself. A node without which the quorum would be lost is not removed even \
-      with --force.
+      with --force (exit code 3), nor is one in contact that may have the only copy of some objects.
 
       Examples:
 

@@ -17,7 +17,8 @@ struct RepairCommand: AsyncParsableCommand {
 
       While the agent runs, the command says why the nodes find no leader although they are there, \
       as after disks were restored from older copies. With --accept-loss --yes they go on with the \
-      newest log that one of them has: events that only missing nodes have are lost for good.
+      newest log that one of them has: events that only missing nodes have are lost for good. \
+      Unlike muster recover, that needs a majority, and all nodes stay members.
 
       Examples:
 

@@ -17,12 +17,7 @@ extension Component: ExpressibleByArgument {}
 struct RolloutOptions: ParsableArguments {
   @Flag(help: "Only check it on all nodes, and show its steps.")
   var dryRun = false
-  @Flag(
-    help: ArgumentHelp(
-      "Leave out workers that are down, and do not wait for other API servers or for pods.",
-      discussion:
-        "It also lets existing NetworkPolicies take effect, and accepts a target that has "
-        + "another cluster's backups."))
+  @Flag(help: "Leave out workers that are down, and do not wait for other API servers or for pods.")
   var force = false
   @Option(help: .reason)
   var reason = ""
@@ -120,29 +115,34 @@ struct UpgradeCommand: AsyncParsableCommand {
 
 struct RestartCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "restart", abstract: "Restart components of Kubernetes on all nodes, one by one.",
+    commandName: "restart", abstract: "Restart components of Kubernetes on this node, or on all.",
     discussion: """
-      Pods go on. For this node alone: muster kubernetes restart.
+      Pods go on. Like muster start and stop, it acts on this node, unless you add --all.
 
       Examples:
 
+        muster restart kubelet
         muster restart --all kube-apiserver
       """)
 
   @OptionGroup var agent: LocalAgent
-  @Flag(help: "On all nodes.")
+  @Flag(help: "On all nodes, one by one.")
   var all = false
   @Argument(help: ArgumentHelp("Which ones (default: all).", valueName: "component"))
   var components: [Component] = []
   @OptionGroup var options: RolloutOptions
 
   func validate() throws {
-    guard all else {
-      throw ValidationError("add --all; for this node alone: muster kubernetes restart")
+    if !all, options.dryRun || options.force || !options.reason.isEmpty {
+      throw ValidationError("--dry-run, --force and --reason need --all")
     }
   }
 
   func run() async throws {
+    guard all else {
+      let names = components.map(\.rawValue)
+      return try await KubernetesCommand.request(.restart(components: names), of: agent)
+    }
     try await options.begin(
       RolloutPlan(.restart, of: components.isEmpty ? Component.allCases : components), agent)
   }
@@ -176,7 +176,8 @@ struct RebootCommand: AsyncParsableCommand {
 
 struct RolloutCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "rollout", abstract: "Follow, pause, resume or abort what goes from node to node.",
+    commandName: "rollout",
+    abstract: "Show, follow, pause, resume or abort what goes from node to node.",
     discussion: """
       Without an action it shows the newest rollout. An abort takes settings back; an upgrade \
       stays where it is. No node stays cordoned. Exits with 1 if what it follows does not finish.
@@ -196,6 +197,13 @@ struct RolloutCommand: AsyncParsableCommand {
   var action = Action.status
   @Option(help: .reason)
   var reason = ""
+  @OptionGroup var output: OutputOptions
+
+  func validate() throws {
+    if action != .status, output.format != .pretty {
+      throw ValidationError("only the state has a format: muster rollout -o json")
+    }
+  }
 
   func run() async throws {
     let steered: RolloutRequest.Action
@@ -204,12 +212,26 @@ struct RolloutCommand: AsyncParsableCommand {
     case .pause: steered = .pause
     case .resume: steered = .resume
     case .abort: steered = .abort
-    case .status:
-      let history = try await origin.open().history
-      let cluster = try history.state(at: history.head)
-      let view = cluster.setup.rollout.map { RolloutView($0, in: cluster, health: nil) }
-      return Terminal.out((view?.sentence ?? "there was no rollout yet") + "\n")
+    case .status: return try await show()
     }
     try await origin.agent.follow(RolloutRequest(steered, reason: reason))
+  }
+
+  private func show() async throws {
+    let history = try await origin.open().history
+    let cluster = try history.state(at: history.head)
+    guard let rollout = cluster.setup.rollout else {
+      return output.print("there was no rollout yet\n", .answer([("rollout", .null)]))
+    }
+    let sentence = RolloutView(rollout, in: cluster, health: nil).sentence
+    let position = rollout.position
+    let fields: [(String, JSONValue)] = [
+      ("index", .number(rollout.index)), ("task", .string(rollout.plan.task.rawValue)),
+      ("stage", .string(position.stage.rawValue)),
+      ("node", .string(position.step.map { cluster.name(of: $0.node) })),
+      ("component", .string(position.step?.component?.rawValue)),
+      ("problem", .string(position.problem)), ("summary", .string(sentence)),
+    ]
+    output.print(sentence + "\n", .answer([("rollout", .object(fields))]))
   }
 }

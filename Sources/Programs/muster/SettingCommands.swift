@@ -12,8 +12,11 @@ import Projections
 import Reports
 
 extension SettingDefinition {
-  /// The rows that `set` and `unset` complete.
+  /// The rows that `unset` completes.
   fileprivate static let changeable = SettingTable.named.filter { $0.setBy == nil }
+
+  /// False also for an archive, which `unset` removes but another command makes.
+  fileprivate var isSettable: Bool { setBy == nil && !syntax.summary.hasPrefix("set by") }
 
   fileprivate var helpLine: String { "\(name): \(syntax.summary)\n    \(help)" }
 
@@ -26,10 +29,12 @@ struct SetCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "set", abstract: "Change settings of the whole cluster.",
     discussion: """
-      \(SettingTable.all.filter { $0.setBy == nil }.map(\.helpLine).joined(separator: "\n"))
+      muster help settings lists them. A file that a setting names goes to all nodes and into \
+      backups. The components restart node by node. If one does not come up, the change is taken \
+      back, and the command exits with 1. It exits with 2, 5 or 6 if the change did not begin.
 
-      A file that a setting names goes to all nodes and into backups. The components restart node \
-      by node. If one does not come up, the change is taken back.
+      With --force, network-policy=on lets existing NetworkPolicies take effect, and backup.to \
+      accepts a target that has another cluster's backups.
 
       Examples:
 
@@ -37,17 +42,28 @@ struct SetCommand: AsyncParsableCommand {
         muster set voters=5
       """)
 
+  /// What `muster help settings` prints.
+  static var settingsHelp: String {
+    let lines = SettingTable.all.filter(\.isSettable).map(\.helpLine)
+    return Terminal.screen.wrapped(lines.joined(separator: "\n"))
+      + "\n\nTo change one: muster set KEY=VALUE      To see the values: muster get\n"
+  }
+
   @OptionGroup var agent: LocalAgent
   @Argument(
     help: ArgumentHelp("Settings with their new values.", valueName: "key=value"),
-    completion: .list(SettingDefinition.changeable.flatMap(\.assignments)))
+    completion: .list(SettingDefinition.changeable.filter(\.isSettable).flatMap(\.assignments)))
   var settings: [String] = []
   @Option(file: "A file with more of them, one a line; - for standard input.")
   var file: String?
   @OptionGroup var options: SettingOptions
 
   func run() async throws {
-    var given = try settings.map { try GivenSetting($0) }
+    // `set voters 5`, as `policy set` takes it.
+    let isPair = settings.count == 2 && !settings.contains { $0.contains("=") }
+    var given = try (isPair ? [settings.joined(separator: "=")] : settings).map {
+      try GivenSetting($0)
+    }
     if let file { given += try GivenSetting.all(in: file) }
     guard !given.isEmpty else { throw ValidationError("name a setting, like kubelet.max-pods=200") }
     try await options.change(given, agent)
@@ -176,7 +192,7 @@ struct GetCommand: AsyncParsableCommand {
   }
 
   private func absence(of key: String) -> Failure {
-    guard let why = SettingKey.problem(Setting(key, nil)) else {
+    guard let why = GivenSetting.problem(Setting(key, nil)) else {
       return Failure("\(escapedForDisplay(key)) is not set")
     }
     return Failure("\(why)\nFor objects of Kubernetes: muster kubectl get", .usage)

@@ -30,6 +30,15 @@ struct Timeline: AsyncParsableCommand {
     transform: { try SelectorRange(typed: $0) })
   var range: SelectorRange?
 
+  func validate() throws {
+    let pictures = [".png", ".jpg", ".jpeg", ".gif", ".svg", ".webp", ".pdf"]
+    if let target, pictures.contains(where: target.lowercased().hasSuffix) {
+      throw ValidationError(
+        "the timeline is a page for a browser, not a picture:\n"
+          + "  muster timeline history.html\(origin.optionText)")
+    }
+  }
+
   func run() async throws {
     if target == nil, Terminal.screen.isTerminal {
       throw Failure(

@@ -6,7 +6,7 @@ import Reports
 struct TokenCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "token", abstract: "List and revoke invitations.",
-    subcommands: [ListTokens.self, RevokeToken.self])
+    subcommands: [ListTokens.self, RevokeToken.self], defaultSubcommand: ListTokens.self)
 
   struct ListTokens: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

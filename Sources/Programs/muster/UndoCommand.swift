@@ -15,7 +15,8 @@ struct UndoCommand: AsyncParsableCommand {
     discussion: """
       It shows its plan, and asks. A deleted object comes back with all that went with it, and \
       with the data of its volumes. Nothing that was made since is overwritten. With --at, a \
-      namespace gets back all that was deleted from it since.
+      namespace gets back all that was deleted from it since. Without --namespace, the object is \
+      in default.
 
       Examples:
 

@@ -13,7 +13,7 @@ extension KubernetesUser.Role: ExpressibleByArgument {}
 struct UserCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "user", abstract: "Give people kubeconfigs that end and can be revoked.",
-    subcommands: [AddUser.self, ListUsers.self, RevokeUser.self])
+    subcommands: [AddUser.self, ListUsers.self, RevokeUser.self], defaultSubcommand: ListUsers.self)
 
   struct AddUser: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

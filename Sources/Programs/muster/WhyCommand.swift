@@ -4,6 +4,7 @@ import EventHistory
 import Membership
 import NetworkPolicies
 import Platform
+import Projections
 import Reports
 
 struct WhyCommand: AsyncParsableCommand {
@@ -50,8 +51,8 @@ struct WhyCommand: AsyncParsableCommand {
   private func explainConnection(to target: String) async throws {
     let route = API.policyVerdict.with(.source, question).with(.destination, target)
     let verdict = try await origin.agent.client.call(route)
-    Terminal.out(
-      try AnswerRenderer.text(verdict, pretty: verdict.text, format: output.format.rawValue))
+    let text = Terminal.screen.fitted(verdict.text)
+    Terminal.out(try AnswerRenderer.text(verdict, pretty: text, format: output.format.rawValue))
   }
 
   func run() async throws {
@@ -65,6 +66,6 @@ struct WhyCommand: AsyncParsableCommand {
     if moment.at == nil {
       why.verdict = await reader.present(concerning: question, recorded: why) + why.verdict
     }
-    output.print(why.text, why.document)
+    output.print(Terminal.screen.text(of: why), why.document)
   }
 }

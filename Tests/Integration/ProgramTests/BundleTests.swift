@@ -100,6 +100,7 @@ extension Program {
         let removed = try await nodes[0].succeed(
           "remove-node", "n3", "--force", "--reason", "test")
         #expect(removed.contains("n3 held the key of the Kubernetes CA"), "\(removed)")
+        #expect(removed.contains("Only if you cannot trust that machine"), "\(removed)")
         #expect(removed.contains("Workloads on n3 run until the machine is stopped."))
         let left = try await nodes[1].succeed("leave")
         #expect(left.contains("n2 held the key of the Kubernetes CA"), "\(left)")

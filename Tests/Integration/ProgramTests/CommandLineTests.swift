@@ -26,7 +26,9 @@ extension Program {
       ["add-node", "--token", "0011223344556677 899aabbccddeeff"],
       ["events", "5..x"], ["events", "0"], ["events", "--since", "lately"],
       ["events", "--until", "2026-02-30T00:00:00Z"], ["events", "--follow", "--reverse"],
-      ["agent", "--cluster-port", "x"], ["token", "revoke"],
+      ["agent", "--cluster-port", "x"], ["token", "revoke"], ["timeline", "x.PNG"],
+      ["restart", "--dry-run"], ["rollout", "pause", "-ojson"], ["completion", "csh"],
+      ["policy", "set", "voters"], ["policy", "set", "voters=3", "5"],
     ]
 
     @Test("A usage error exits with 2, and prints to standard error only", arguments: usageErrors)
@@ -63,6 +65,22 @@ extension Program {
           toFile: path, atomically: true, encoding: .utf8)
         let outcome = try await sandbox.addNode("nobody").run("set", "--file", path)
         #expect(outcome.code == 2 && outcome.err.contains("\(path):4"), "\(outcome)")
+      }
+    }
+
+    @Test("In a file of settings a tab may precede a comment, and quotes are named as the cause")
+    func settingsAsSaved() async throws {
+      try await withSandbox { sandbox in
+        let path = sandbox.directory.path + "/list"
+        func outcome(_ line: String) async throws -> CommandResult {
+          try line.write(toFile: path, atomically: true, encoding: .utf8)
+          return try await sandbox.addNode("nobody").run("set", "--file", path)
+        }
+        #expect(try await outcome("dns=on\t# why").err.hasPrefix("muster is not running"))
+        for key in ["registry.docker.io", "notify.to", "acme.directory"] {
+          let refused = try await outcome("\(key)=\"https://a.example\"")
+          #expect(refused.code == 2 && refused.err.contains("Quotes are part"), "\(refused)")
+        }
       }
     }
 
@@ -142,7 +160,7 @@ extension Program {
       try await withSandbox { sandbox in
         for (arguments, message) in [
           (["statsu"], "there is no command statsu; did you mean status?"),
-          (["log"], "there is no command log; did you mean events?"),
+          (["log"], "there is no command log: muster events shows"),
           (["events", "-15mi.."], "\"-15mi\""),
         ] {
           let outcome = try await MusterProcess(arguments, in: sandbox.directory).result()

@@ -11,7 +11,7 @@ extension Program {
     /// The commands that make a node or need none, and those that only list their subcommands.
     private static let independent: Set<String> = [
       "init", "agent", "restore", "import", "apiserver-proxy", "version", "help", "kubernetes",
-      "maintenance", "token", "user", "datastore",
+      "maintenance", "datastore", "completion",
     ]
 
     /// The arguments that commands require.
@@ -50,7 +50,8 @@ extension Program {
           #expect(
             text.contains("muster init --data-dir \(node.data)") && text.contains("muster join"),
             "\(command): \(result)")
-          #expect(result.code == (command == "config show" ? 0 : 1), "\(command): \(result)")
+          let showsOptions = ["agent-options", "config show"].contains(command)
+          #expect(result.code == (showsOptions ? 0 : 1), "\(command): \(result)")
         }
         #expect(!FileManager.default.fileExists(atPath: node.data))
         mkdir(node.data, 0o700)

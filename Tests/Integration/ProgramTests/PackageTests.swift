@@ -46,9 +46,9 @@ extension Program {
           system + "/usr/bin/muster", "--experimental-dump-help", in: directory)
         var interface = PublicInterface()
         try interface.add(help: help)
-        let commands = interface.lines
-          .filter { $0.hasPrefix("command muster") && $0 != "command muster help" }
-          .map { $0.dropFirst("command ".count).replacing(" ", with: "-") }
+        let commands = interface.abstracts.keys
+          .filter { $0 != "muster help" && !PublicInterface.oldSpellings.contains($0) }
+          .map { $0.replacing(" ", with: "-") }
         #expect(commands.count > 20)
         let pages = commands.map { "man/man1/\($0).1.gz" }
         for file in pages + ["bash-completion/completions/muster", "doc/muster/manual/Recovery.md"]

@@ -9,6 +9,9 @@ struct PublicInterface {
   /// The examples that `--help` shows.
   private(set) var examples: [Substring] = []
 
+  /// The first sentence of each command's help.
+  private(set) var abstracts: [String: String] = [:]
+
   var sorted: [String] { lines.sorted() }
 
   /// Commands that answer in JSON.
@@ -17,8 +20,11 @@ struct PublicInterface {
     "blame", "why ha", "why leader", "why n2", "why endpoints", "why policy", "what-if remove n2",
     "verify", "replay",
     "policy", "token list", "version", "bisect --expect ha.canLose>=1", "add-node",
-    "get", "user list",
+    "get", "user list", "rollout",
   ]
+
+  /// Released commands that the help does not show.
+  static let oldSpellings = ["muster config show", "muster policy set"]
 
   init() {}
 
@@ -90,7 +96,10 @@ struct PublicInterface {
     }
     let positional = command.arguments?.filter { $0.kind == "positional" } ?? []
     if !positional.isEmpty { lines.insert("arguments \(path) \(positional.count)") }
-    for child in command.subcommands ?? [] where child.shouldDisplay ?? true {
+    abstracts[path] = command.abstract
+    for child in command.subcommands ?? []
+    where child.shouldDisplay ?? true || Self.oldSpellings.contains("\(path) \(child.commandName)")
+    {
       add(child, after: path)
     }
   }
@@ -137,6 +146,7 @@ struct PublicInterface {
         let name = word.prefix { $0 != "=" }
         // That is its default subcommand.
         if path == "muster history" { path += " list" }
+        if path == "muster policy" { path += " show" }
         let isKnown = ["option", "flag"].contains { lines.contains("\($0) \(path) \(name)") }
         if !isKnown { return word }
       } else if lines.contains("command \(path) \(word)") {
@@ -191,6 +201,7 @@ struct PublicInterface {
 private struct HelpDocument: Decodable {
   struct Command: Decodable {
     var commandName: String
+    var abstract: String?
     var discussion: String?
     var shouldDisplay: Bool?
     var aliases: [String]?

@@ -146,6 +146,7 @@ extension Program {
         #expect(try await resumed.result().code == 7)
         try await n1.start()
         try await n2.waitUntil("rollout", says: "has finished")
+        #expect(try await n2.succeed("rollout", "-o", "json").contains(#""stage": "finished""#))
         #expect(try await n2.arguments(of: "kubelet").contains(next + "/kubelet"))
         #expect(try await n2.succeed("get", "kubernetes") == "1.34.0\n")
       }

@@ -16,6 +16,7 @@ extension Program {
           (worker, ["status"], "◆ n1"), (worker, ["nodes"], "◆ n1"),
           (node, ["status", "--at", "HEAD"], "◆ n1"), (node, ["health"], "✓ a leader"),
           (node, ["doctor", "--check", "MU-DIR-09"], "✓ pass"),
+          (node, ["events"], "node.joined"), (node, ["why", "w1"], "node.joined"),
         ]
         for (node, command, marked) in cases {
           let terminal = try PseudoTerminal()
@@ -24,7 +25,15 @@ extension Program {
           let lines = terminal.text.replacing(/\e\[[0-9;]+m/, with: "").split(separator: "\r\n")
           for line in lines where !line.contains(node.data) { #expect(line.count <= 80) }
           let piped = try await node.run(command).out
-          #expect(!piped.isEmpty && !piped.contains(marked) && !piped.contains("\u{1b}"))
+          #expect(!piped.isEmpty && !piped.contains("\u{1b}"))
+          #expect(marked.first?.isASCII == true || !piped.contains(marked))
+        }
+        for options in [[], ["--all"]] {
+          let terminal = try PseudoTerminal()
+          let show = ["show", "last:node.joined"]
+          _ = try await terminal.startCommand(node, "1>%", show + options).result()
+          #expect(terminal.text.contains("status after") == !options.isEmpty, "\(terminal.text)")
+          #expect(try await node.run(show + options).out.contains("status after"))
         }
         let terminal = try PseudoTerminal()
         let page = try await terminal.startCommand(node, "1>%", ["timeline"]).result()
@@ -33,15 +42,19 @@ extension Program {
       }
     }
 
-    @Test("TAB in bash completes nodes, settings, open invitations and files")
+    @Test("TAB in bash completes nodes, settings, open invitations, files and kubectl's words")
     func completion() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         let script = sandbox.directory.path + "/completion.bash"
-        try await MusterProcess(["--generate-completion-script", "bash"], in: sandbox.directory)
+        try await MusterProcess(["completion", "bash"], in: sandbox.directory)
           .result().out.write(toFile: script, atomically: true, encoding: .utf8)
+        try FileManager.default.createSymbolicLink(
+          atPath: sandbox.directory.path + "/kubectl",
+          withDestinationPath: try #require(Kubectl.programs.first, "kubectl is not installed"))
         func completed(_ command: String, _ start: String = "") async throws -> String {
           let tab = """
+            PATH=\(sandbox.directory.path):$PATH
             . \(script); COMP_WORDS=("$0" \(command) "$1"); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
             COMP_LINE="${COMP_WORDS[*]}"; COMP_POINT=${#COMP_LINE}
             _muster muster "$1" "${COMP_WORDS[-2]}"; echo -n "${COMPREPLY[*]}"
@@ -58,6 +71,9 @@ extension Program {
         #expect(try await completed("what-if \(option) fail") == "n1")
         #expect(try await completed("remove-node \(option)/missing") == "")
         #expect(try await completed("diff", String(script.dropLast(3))) == script)
+        #expect(try await completed("kubectl \(option)", "descr") == "describe")
+        #expect(
+          try await completed("kubectl \(option) apply -f", String(script.dropLast(3))) == script)
         try await node.succeed("add-node")
         try await node.succeed("token", "revoke", try await completed("token revoke \(option)"))
         #expect(try await completed("token revoke \(option)") == "")

@@ -60,7 +60,8 @@ import Testing
     arguments: [
       ("10.0.0.1", "has no port"), ("fd00::1:16443", "[ADDRESS]:PORT"),
       ("10.0.0.1:0", "range 1-65535"), ("10.0.0.1:99999", "range 1-65535"),
-      ("https://10.0.0.1:16443", ""), ("null", ""), ("16443", "has no port"), ("10.0.0.1:", ""),
+      ("https://10.0.0.1:16443", "not a URL"), ("10.0.0.1:1, 10.0.0.2:1", "a line of its own"),
+      ("null", ""), ("16443", "has no port"), ("10.0.0.1:", ""),
       ("''", ""), ("10.0.0.1:16443x", "not a number"), ("10.0.0.256:1", ""),
     ])
   func badAddress(text: String, reason: String) {

@@ -114,8 +114,9 @@ enum LeaveMessages {
 
   static func heldCAKey(_ name: String) -> String {
     "\(name) held the key of the Kubernetes CA and the secrets of its bundle, and may have kept "
-      + "copies, which still sign certificates. Renew bundle/, and replace the CA: muster "
-      + "kubernetes rotate-ca. For a Kubernetes that muster does not run, follow its own manual."
+      + "copies, which still sign certificates. Only if you cannot trust that machine, renew "
+      + "bundle/ and replace the CA: muster kubernetes rotate-ca. For a Kubernetes that muster "
+      + "does not run, follow its own manual."
   }
 
   static func kubeletCertificate(of name: String, validUntil end: Timestamp) -> String {

@@ -6,9 +6,10 @@ import NodeFiles
 import NodeOptions
 import Platform
 
-struct ConfigShow: AsyncParsableCommand {
+struct AgentOptionsCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "show", abstract: "Show the agent's options, and where each value comes from.",
+    commandName: "agent-options",
+    abstract: "Show the agent's options, and where each value comes from.",
     discussion: """
       Asks the running agent, and says what a restart would change. Without an agent, or with \
       --config, it reads the file and this shell's environment. Exits 2 if the agent would \
@@ -16,10 +17,27 @@ struct ConfigShow: AsyncParsableCommand {
 
       Examples:
 
-        muster config show
-        muster config show --config new.yaml
+        muster agent-options
+        muster agent-options --config new.yaml
       """)
 
+  @OptionGroup var query: OptionsQuery
+
+  func run() async throws { try await query.run() }
+}
+
+/// An older spelling, which the help does not show.
+struct ConfigShow: AsyncParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "show", abstract: "The same as muster agent-options.", shouldDisplay: false)
+
+  @OptionGroup var query: OptionsQuery
+
+  func run() async throws { try await query.run() }
+}
+
+/// The arguments and the work of both.
+struct OptionsQuery: ParsableArguments {
   @OptionGroup var agent: LocalAgent
   @OptionGroup var file: ConfigFileOption
   @OptionGroup var output: OutputOptions
