@@ -1,6 +1,6 @@
 """Writes muster's manual pages.
 
-usage: muster --experimental-dump-help | manual.py VERSION DATE COMMANDS.md FOLDER
+usage: muster --experimental-dump-help | manual.py VERSION DATE COMMAND_LINE.md FOLDER
 """
 
 import json

@@ -27,6 +27,7 @@ RULES = [
     (r"tools/fuzz", r"tools/fuzz-targets"),
     (r"tools/(bench|endurance|lint|check-links|ruff|site|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
+    (r"tools/command-reference", r"Program/ManualTests"),
     (r"tools/check-pins", r".*::test_pins"),
     (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
     (f"tools/lab/|{END_TO_END}", ALL_END_TO_END),

@@ -38,6 +38,18 @@ extension Program {
       }
     }
 
+    @Test("The reference of commands is the program's help")
+    func commandReference() async throws {
+      try await withSandbox { sandbox in
+        let rewrites = ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] == "1"
+        let generator = Self.root.path + "/tools/command-reference"
+        let result = try await MusterProcess(
+          rewrites ? [] : ["--check"], in: sandbox.directory, launcher: [generator]
+        ).result()
+        #expect(result.code == 0, "\(result)")
+      }
+    }
+
     private func readInterface() async throws -> PublicInterface {
       let directory = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
       try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
