@@ -31,8 +31,8 @@ package struct IngressTools: AgentFeature {
       return .keys(secret?.data.keys.sorted() ?? [])
     case .readCertificate(let name, let namespace, _):
       return .validity(try await IngressCertificates(agent).validity(ofSecret: name, in: namespace))
-    case .findRedirectLoop(let host):
-      return .redirectLoop(try await AnonymousClient.hasRedirectLoop(at: host))
+    case .findProxy(let host):
+      return .isProxied(try await AnonymousClient.meetsProxy(at: host))
     case .request(let url, let ingress):
       return .status(try await AnonymousClient.status(of: url, at: ingress))
     case .listRoutes(let pods, let path):

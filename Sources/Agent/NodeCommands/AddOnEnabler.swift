@@ -211,6 +211,7 @@ extension RolloutPlan {
     changes.filter { change in
       addOn == .ingress
         ? change.key == Pin.traefik.key || change.key.hasPrefix(SettingKey.traefik)
+          || change.key == SettingTable.rows.ingressRanks.name
         : change.key == Pin.metricsServer.key
     }
   }

@@ -45,8 +45,8 @@ package enum ErrandResult: Equatable, Sendable {
   case keys([String])
   /// When a certificate is valid; nil if there is no certificate.
   case validity(ClosedRange<Timestamp>?)
-  /// Nil if the site does not answer.
-  case redirectLoop(Bool?)
+  /// Whether somebody other than the ingress answers for a site; nil if nobody answers.
+  case isProxied(Bool?)
   /// The status of an HTTP request; nil if nothing answers.
   case status(Int?)
   case routes([TraefikRoute], pod: String)

@@ -7,8 +7,8 @@ package enum IngressErrand: Hashable, Sendable {
   case listKeys(ofSecret: String, namespace: String, version: String)
   /// Asks when the certificate in such a Secret is valid.
   case readCertificate(ofSecret: String, namespace: String, version: String)
-  /// Asks a site for `Redirects.checkPath` by HTTPS, at the address that its name has in DNS.
-  case findRedirectLoop(host: String)
+  /// Asks a site for `RedirectRoutes.checkPath` by HTTPS, at the address that its name has in DNS.
+  case findProxy(host: String)
   /// Asks an address of the ingress for a URL, without a password or a certificate.
   case request(String, at: Host)
   /// Asks for the routes of one of Traefik's pods, which are listed by their nodes.

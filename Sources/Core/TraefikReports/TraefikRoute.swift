@@ -3,7 +3,7 @@ package import PlainText
 /// One HTTP route of a running Traefik, as its API lists it.
 package struct TraefikRoute: Equatable, Sendable {
   /// One part of a rule, like `PathPrefix("/api")`.
-  package struct Condition: Equatable, Sendable {
+  package struct Condition: Hashable, Sendable {
     package let name: String
     package let argument: String
     /// Whether the rule excludes the requests that match it, as with `!Host("a.example")`.
@@ -23,6 +23,7 @@ package struct TraefikRoute: Equatable, Sendable {
   /// Nil if Traefik has dropped the route before it gave it one.
   package let priority: Int?
   package let service: String
+  package let middlewares: [String]
   /// The name of its TLS options, without their provider. It is empty for the default ones, and nil
   /// for a route without TLS.
   package let tlsOptions: String?
@@ -39,6 +40,7 @@ package struct TraefikRoute: Equatable, Sendable {
     conditions = Self.conditions(in: rule)
     priority = if case .number(let number) = router["priority"] { number } else { nil }
     service = router["service"].text
+    middlewares = router["middlewares"].elements.map(\.text)
     let options = String(router["tls"]["options"].text.prefix { $0 != "@" })
     tlsOptions = router["tls"] == .null ? nil : options == "default" ? "" : options
     isEnabled = router["status"] != "disabled"

@@ -108,6 +108,21 @@ extension ControllerCase {
     #expect(container["readinessProbe"]["successThreshold"] == 3)
   }
 
+  @Test(
+    "Prefixes are strict unless the ranks are off, and no server would take that back",
+    arguments: [(nil, "0.7.0", true), ("off", "0.6.0", true), ("off", "0.7.0", false)]
+      as [(String?, String, Bool)])
+  func strictPrefixes(ranks: String?, release: String, isStrict: Bool) async throws {
+    let bench = try ControllerBench(.ingress)
+    bench.host.state.members[0] = FakeHost.member(1, release: release)
+    bench.host.state.settings["ingress.ranks"] = ranks
+    bench.start()
+    try await bench.settle()
+    let pod = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
+    let arguments = pod["spec"]["containers"].elements.flatMap { $0["args"].elements }
+    #expect(arguments.contains { $0.text.contains("strictprefixmatching") } == isStrict)
+  }
+
   @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
   func ingressHealth() async throws {
     let bench = try ControllerBench(.ingress)

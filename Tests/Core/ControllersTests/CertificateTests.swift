@@ -62,6 +62,8 @@ extension ControllerCase {
       try bench.enableIngress()
       bench.host.state.settings["acme.email"] = "me@example.org"
       bench.setCA(refusing: "bad.example")
+      try bench.addTraefik()
+      bench.listIngressesAsRoutes()
       try bench.addSite("shop", hosts: ["shop.example"])
     },
     isDone: { $0.api[Ingress.self, "kube-system/muster-redirect"] != nil },
@@ -180,57 +182,6 @@ extension ControllerCase {
     let secret = try #require(bench.api[KeySecret.self, "shop/own-tls"])
     #expect(secret.type == "Opaque" && !secret.metadata.isHandedOver)
     #expect(!bench.api.writes.contains { $0.hasPrefix("delete secrets") })
-  }
-
-  @Test("A site whose redirect would lead to itself has none, also while it does not answer")
-  func redirectLoop() async throws {
-    let bench = try ControllerBench(.certificates)
-    let check = Errand.ingress(.findRedirectLoop(host: "shop.example"))
-    bench.host.state.results[check] = .success(.redirectLoop(true))
-    bench.start()
-    try await bench.wait(for: "the notice") { bench.alerts.contains { $0.contains("a proxy") } }
-    bench.host.state.results[check] = .success(.redirectLoop(nil))
-    try await bench.pass(days: 1)
-    #expect(!bench.api.writes.contains("create ingresses muster-redirect"))
-    bench.host.state.results[check] = nil
-    try await bench.pass(days: 1)
-    #expect(ControllerCase.certificates.isDone(bench) && bench.alerts == [])
-  }
-
-  @Test("An Ingress that asks for a wildcard redirects no site below it that refuses that")
-  func wildcardRedirect() async throws {
-    let bench = try ControllerBench(.certificates)
-    bench.host.state.settings["acme.dns"] = "exec"
-    var wildcard = Ingress(named: "all", in: "kube-system")
-    wildcard.spec.rules = [.init(host: "*.a.io", paths: [])]
-    wildcard.spec.tls = [.init(hosts: ["*.a.io"], secretName: "all-tls")]
-    var plain = Ingress("plain", hosts: ["plain.a.io"])
-    plain.metadata.annotations["muster/redirect"] = "false"
-    for ingress in [wildcard, plain, Ingress("blog", hosts: ["blog.a.io"])] {
-      try bench.api.put(ingress)
-    }
-    bench.start()
-    try await bench.wait(for: "the redirects") {
-      let rules = bench.api[Ingress.self, "kube-system/muster-redirect"]?.spec.rules
-      return rules?.map(\.host) == ["blog.a.io", "shop.example"]
-    }
-  }
-
-  @Test("With a trusted proxy, only a rule that asks for its header redirects")
-  func trustedProxy() async throws {
-    let bench = try await certifiedShop()
-    try bench.api.put(ConfigMap.managed("muster-ingress", in: "kube-system"))
-    var files: [String] {
-      Array((bench.api[ConfigMap.self, "kube-system/muster-ingress"]?.data ?? [:]).values)
-    }
-    let flag = "traefik.entryPoints.web.forwardedHeaders.trustedIPs"
-    bench.host.state.settings[flag] = "10.0.0.50"
-    try await bench.settle()
-    #expect(!ControllerCase.certificates.isDone(bench))
-    #expect(files.contains { $0.contains("(Host(`shop.example`)) && !HeaderRegexp") })
-    bench.host.state.settings[flag] = nil
-    try await bench.settle()
-    #expect(ControllerCase.certificates.isDone(bench) && files == [])
   }
 
   @Test("Orders by DNS-01 run one at a time", arguments: [true, false])

@@ -1,256 +1,215 @@
+import ControllerKit
+import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Projections
-import Raft
 import Testing
+import TraefikReports
 
 @testable import IngressRules
 
-extension Ingress {
-  /// Leads one path on some hosts to the Service `web`.
-  init(
-    _ name: String, in namespace: String = "shop", hosts: [String], path: String = "/",
-    type: String = "Prefix"
-  ) {
-    self.init(named: name, in: namespace)
-    spec.rules = hosts.map {
-      Rule(host: $0, paths: [Path(path, type: type, to: .init(service: "web", port: 80))])
-    }
-  }
-}
-
-extension Ingress {
-  var priority: Int? { self[router: "priority"].flatMap { Int($0) } }
-
-  /// Returns it with the class `nginx`, and with annotations for that.
-  func forNginx(_ annotations: [String: String] = [:]) -> Ingress {
-    var ingress = self
-    ingress.spec.ingressClassName = "nginx"
-    for (key, value) in annotations { ingress.metadata.annotations[Self.nginxPrefix + key] = value }
-    return ingress
-  }
-}
-
-extension IngressPath {
-  /// Takes the first path of an Ingress.
-  fileprivate init(
-    _ ingress: Ingress, _ treatment: Treatment = .none, beside others: [Ingress] = []
-  ) {
-    let rule = ingress.spec.rules[0]
-    self.init(
-      rule.paths[0], on: rule.host, of: ingress, ingress.className == "nginx" ? .nginx : .standard,
-      treatment, nginx: NginxRules(others + [ingress], flags: [:]))
-  }
-}
-
-extension ControllerBench {
-  func enableIngress() throws {
-    host.state.members[0] = FakeHost.member(1, release: "0.6.0")
-    host.state.settings["ingress"] = "on"
-    try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
-  }
-
-  func ownRoutes(_ kind: String) throws -> [Ingress] {
-    try api.objects(Ingress.all).filter { $0.metadata.name.hasPrefix("muster-\(kind)") }
-  }
-}
+private let admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
+  .with(["router.middlewares": "shop-password@kubernetescrd"])
 
 extension ControllerCase {
   static let ingressRoutes = ControllerCase(
-    controller: IngressRouteController(), request: "create ingresses muster-ready",
+    controller: IngressRouteController(ranks: RankedRoutes()),
+    request: "create ingresses muster-ready",
     prepare: { bench in
       try bench.enableIngress()
-      try bench.api.put(Ingress("api", hosts: ["shop.example"], path: "/api"))
-      try bench.api.put(Ingress("login", hosts: ["shop.example"], path: "/api/in", type: "Exact"))
+      bench.makeIngressNew()
+      try bench.api.put(admin)
     },
     isDone: { $0.api[Ingress.self, "kube-system/muster-ready"] != nil },
-    isRestDone: { (try? $0.ownRoutes("rank"))?.isEmpty == false })
+    isRestDone: { (try? $0.ownRoutes("guard"))?.isEmpty == false })
 }
 
-@Suite struct IngressRouteTests {
-  @Test(
-    "Of the paths that match a request, the most specific one has the highest priority",
-    arguments: 1...20)
-  func ranking(seed: Int) {
-    var random = SplitMix64(seed: UInt64(seed))
-    // Both lists end with what is most specific, and all of it matches a.example/a/b/c.
-    let hosts = ["", "*.example", "a.example"]
-    let places = [
-      ("/", "Prefix"), ("/a/", "Prefix"), ("/a/b", "Prefix"), ("/a/b/c", "Prefix"),
-      ("/a/b/c", "Exact"),
-    ]
-    var paths: [IngressPath] = []
-    for host in hosts {
-      for (path, type) in places where Bool.random(using: &random) {
-        let ingress = Ingress("\(paths.count)", hosts: [host], path: path, type: type)
-        paths.append(IngressPath(ingress))
-      }
-    }
-    let copies = RouteRanking(paths.shuffled(using: &random)).copies
-    let priorities = paths.map { path in
-      let own = copies.filter {
-        $0.metadata.annotations["muster/for"] == path.ingress.metadata.name
-      }
-      return own.compactMap(\.priority).max() ?? path.usualPriority
-    }
-    #expect(priorities == Set(priorities).sorted())
-  }
-
-  @Test("The denial of a pattern has that pattern, and no alias that is another site's host")
-  func narrowDenial() throws {
-    let shop = Ingress("shop", hosts: ["shop.example"]).forNginx()
-    let board = Ingress(
-      "board", hosts: ["a.example"], path: "/board(/|$)(.*)", type: IngressPath.freeType
-    )
-    .forNginx(["rewrite-target": "/$2", "server-alias": "b.example,shop.example"])
-    let denial = try #require(
-      RouteRanking([IngressPath(board, .denied, beside: [shop])]).denials.first)
-    #expect(denial.spec.rules.map(\.host) == ["a.example", "b.example"])
-    #expect(denial.spec.rules[0].paths.map(\.path) == ["/{0}(?i)^/board(/|$)(.*)"])
-    #expect(denial[router: "pathmatcher"] == "PathRegexp")
-  }
-
-  @Test(
-    "A denial stands strictly between a protected path and the rule that would get its requests",
-    arguments: ["/a", "/admin", "/metrics", "/administration"], ["Prefix", "Exact"])
-  func fallbackDenial(path: String, type: String) throws {
-    var admin = Ingress("admin", hosts: ["shop.example"], path: path, type: type)
-    admin[router: "middlewares"] = "shop-password@kubernetescrd"
-    let guarded = IngressPath(admin, .guarded)
-    let open = IngressPath(Ingress("shop", hosts: ["shop.example"]))
-    #expect(RouteRanking([guarded]).denials == [])
-    let ranking = RouteRanking([guarded, open])
-    let denial = try #require(ranking.denials.first?.priority)
-    #expect(open.usualPriority < denial)
-    #expect(denial < ranking.copies.first?.priority ?? guarded.usualPriority)
-  }
-
-  @Test("A protected path of the class nginx that loses is closed only where it loses")
-  func protectedLoser() {
-    let site = Ingress("site", hosts: ["a.io"]).forNginx(["auth-url": "http://sso"])
-    let grafana = Ingress("grafana", hosts: [""], path: "/grafana")
-    let ranking = RouteRanking([IngressPath(site, .guarded), IngressPath(grafana)])
-    #expect(
-      ranking.denials.flatMap(\.spec.rules).map { $0.host + $0.paths[0].path } == [
-        "a.io/{0}^/grafana(/|$)"
-      ])
-    #expect(ranking.outrankedPaths.map(\.effect) == [.isDenied])
-  }
-
-  @Test("A protected path that a chosen priority puts below an open one is named")
-  func outranked() {
-    var admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
-    admin[router: "middlewares"] = "shop-password@kubernetescrd"
-    let open = IngressPath(Ingress("shop", hosts: ["a.io"]))
-    for (priority, effects) in [
-      ("10", [RouteRanking.OutrankedPath.Effect.isOutranked]), ("100", []),
-    ] {
-      admin[router: "priority"] = priority
-      #expect(
-        RouteRanking([IngressPath(admin, .guarded), open]).outrankedPaths.map(\.effect) == effects)
-    }
-  }
-
-  @Test("No denial for a part of a site costs the rest its client certificates")
-  func clientCertificates() {
-    let site = Ingress("site", hosts: ["a.io"]).forNginx(["auth-tls-secret": "shop/clients"])
-    let others = ["/", "/grafana"].map { IngressPath(Ingress("any", hosts: [""], path: $0)) }
-    let denials = RouteRanking([IngressPath(site, .guarded)] + others).denials
-    #expect(denials.map(\.entryPoints) == [["web"], ["web"]])
-  }
-
-  @Test(
-    "A password without effect is named, and closes the site only in a new cluster",
-    arguments: [true, false])
-  func guarded(isNew: Bool) async throws {
+extension ControllerBench {
+  fileprivate static func running(_ ingresses: [Ingress]) throws -> ControllerBench {
     let bench = try ControllerBench(.ingressRoutes)
-    bench.host.state.settings["ingress.guard"] = isNew ? "on" : nil
-    var vault = Ingress("vault", hosts: ["vault.example"])
-    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
-    try bench.api.put(vault)
+    for ingress in ingresses { try bench.api.put(ingress) }
     bench.start()
-    try await bench.wait(for: "the Event") {
-      bench.api.writes.contains { $0.hasPrefix("create events") }
-    }
-    try await bench.settle()
-    #expect(
-      bench.alerts.contains { $0.contains(isNew ? "denies its requests" : "open to anybody") })
-    #expect(
-      try bench.ownRoutes("deny").flatMap(\.spec.rules).map(\.host)
-        == (isNew ? ["vault.example"] : []))
-
-    bench.api.remove(Ingress.self, "shop/vault")
-    try await bench.settle()
-    #expect(try bench.ownRoutes("deny") == [] && bench.alerts == [])
-  }
-
-  /// The keys of annotations are `router.NAME` for Traefik, and plain names for nginx.
-  private func bench(with annotations: [String: String], in className: String, on host: String)
-    async throws -> ControllerBench
-  {
-    let bench = try ControllerBench(.ingressRoutes)
-    bench.host.state.settings["ingress.guard"] = "on"
-    // Each has its own name as its only key.
-    for name in ["auth", "htpasswd", "ca.crt"] {
-      try bench.api.put(Secret(named: name, in: "shop"))
-    }
-    var vault = Ingress("vault", hosts: [host], path: "/vault")
-    vault.spec.ingressClassName = className
-    for (key, value) in annotations {
-      let prefix = key.hasPrefix("router.") ? Ingress.traefikPrefix : Ingress.nginxPrefix
-      vault.metadata.annotations[prefix + key] = value
-    }
-    try bench.api.put(vault)
-    bench.start()
-    try await bench.settle()
     return bench
   }
 
-  @Test(
-    "A path is closed exactly if Traefik would serve it without its protection",
-    arguments: [
-      ("nginx", "own", ["auth-type": "basic", "auth-secret": "auth"], false),
-      ("nginx", "own", ["auth-type": "basic", "auth-secret": "htpasswd"], true),
-      ("nginx", "own", ["auth-type": "Basic", "auth-secret": "auth"], true),
-      ("nginx", "own", ["auth-tls-secret": "shop/ca.crt"], false),
-      ("nginx", "own", ["auth-tls-secret": "shop/none"], true),
-      ("nginx", "shop", ["auth-tls-secret": "shop/ca.crt"], true),
-      ("nginx", "*", ["auth-tls-secret": "shop/ca.crt"], true),
-      ("nginx", "own", ["ssl-passthrough": "true"], false),
-      ("nginx", "own", ["ssl-passthrough": "true", "allowlist-source-range": "10.0.0.0/8"], true),
-      ("traefik", "", ["router.tls.options": "shop-strict@kubernetescrd"], true),
-      ("traefik", "own", ["router.tls.options": "shop-strict@kubernetescrd"], false),
-      ("traefik", "shop", ["router.tls.options": "shop-strict@kubernetescrd"], true),
-    ])
-  func protections(className: String, host: String, annotations: [String: String], isClosed: Bool)
-    async throws
-  {
-    let bench = try await bench(
-      with: annotations, in: className, on: host.isEmpty ? "" : host + ".example")
-    #expect(try bench.ownRoutes("deny").count == (isClosed ? 1 : 0))
+  fileprivate var failsHealth: Bool { group.alerts.contains { $0.kind == Alert.kubernetes } }
+}
+
+/// The ingress of a new cluster.
+@Suite struct IngressRouteTests {
+  private func denial(of ingress: Ingress) -> Ingress {
+    StandingDenials.denial(
+      of: ingress.hostPaths(for: .standard)[0], in: ingress, ["web", "websecure", "inner"])
   }
 
   @Test(
-    "The requests of an Ingress that Traefik drops reach no other rule",
+    "A denial has the rule of its path, and the next lower priority",
     arguments: [
-      ("nginx", ["server-snippet": "deny all;"]),
-      ("traefik", ["router.middlewares": "shop-auth@kubernetescrd"]),
-      ("traefik", ["router.middlewares": "auth@file"]),
+      ("/admin", "Prefix", [:], #"Host("a.io") && PathPrefix("/admin")"#.count - 1),
+      ("/admin", "Exact", [:], #"Host("a.io") && Path("/admin")"#.count - 1),
+      ("", Ingress.freeType, [:], #"Host("a.io")"#.count - 1),
+      (
+        #"/a\d"#, Ingress.freeType, ["router.pathmatcher": "PathRegexp"],
+        #"Host("a.io") && PathRegexp("/a\\d")"#.count - 1
+      ),
+      ("/", "Prefix", ["router.priority": "500"], 499),
+      ("/", "Prefix", ["router.priority": "1"], -1),
+      ("/", "Prefix", ["router.priority": "high"], #"Host("a.io") && PathPrefix("/")"#.count - 1),
+    ] as [(String, String, [String: String], Int)])
+  func sameRule(path: String, type: String, annotations: [String: String], priority: Int) {
+    let denial = denial(
+      of: Ingress("admin", hosts: ["a.io"], path: path, type: type).with(annotations))
+    let places = denial.hostPaths(for: .standard)
+    #expect(places.map { [$0.host, $0.path.path, $0.path.pathType] } == [["a.io", path, type]])
+    #expect(denial[router: "pathmatcher"] == annotations["router.pathmatcher"])
+    #expect(denial.priority == priority)
+  }
+
+  @Test(
+    "A denial is on the entry points that its route was meant for",
+    arguments: [
+      ("websecure", "websecure"), ("inner", "inner"), ("https", "web,websecure"),
+      ("inner,http", "inner,web,websecure"),
     ])
-  func dropped(className: String, annotations: [String: String]) async throws {
-    let bench = try await bench(with: annotations, in: className, on: "shop.example")
+  func entryPoints(named: String, expected: String) {
+    #expect(
+      denial(of: admin.with(["router.entrypoints": named]))[router: "entrypoints"] == expected)
+  }
+
+  @Test("muster adds nothing but one denial for each protected path of the standard provider")
+  func nothingElse() async throws {
+    let bench = try ControllerBench.running([
+      Ingress("shop", hosts: ["a.io"]),
+      Ingress("login", hosts: ["a.io"], path: "/in", type: "Exact"),
+      Ingress("vault", hosts: ["a.io"], path: "/vault").forNginx(["auth-type": "basic"]),
+      Ingress("old", hosts: ["b.io"]).with([Ingress.classAnnotation: "public"]),
+    ])
+    try await bench.waitForAlert(with: "shop/old is not served", "ingressClassName")
+    try await bench.settle()
+    #expect(
+      try bench.ownRoutes("").map { $0.metadata.annotations["muster/guards"] } == [
+        "shop/admin", nil,
+      ])
+    #expect(!bench.api.writes.contains { $0.hasPrefix("update ingresses") })
+  }
+
+  @Test("The setting changes the routes in both directions")
+  func setting() async throws {
+    let bench = try ControllerBench.running([
+      Ingress("shop", hosts: ["a.io"]), Ingress("in", hosts: ["a.io"], path: "/in", type: "Exact"),
+    ])
+    for value in ["on", "off"] {
+      bench.host.state.settings["ingress.ranks"] = value
+      try await bench.settle()
+      #expect(try bench.ownRoutes("rank").count == (value == "on" ? 1 : 0))
+      #expect(try bench.ownRoutes("guard").count == 1)
+    }
+  }
+
+  @Test("A denial that Kubernetes refuses does not hold up the start of the ingress")
+  func refusedDenial() async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    bench.api.set(
+      .refuse("a policy says no"), for: "create ingresses \(denial(of: admin).metadata.name)")
+    bench.start()
+    try await bench.wait(for: "the route of the probe") {
+      ControllerCase.ingressRoutes.isDone(bench)
+    }
     #expect(try bench.ownRoutes("guard").isEmpty)
-    try bench.api.put(Ingress("shop", hosts: ["shop.example"]))
-    try await bench.wait(for: "the denial") { try bench.ownRoutes("guard").count == 1 }
   }
 
   @Test(
-    "What the standard provider passes over is named",
-    arguments: ["rewrite-target", "router.tls.certresolver"])
-  func ignored(annotation: String) async throws {
-    let bench = try await bench(with: [annotation: "other"], in: "public", on: "own.example")
-    try await bench.wait(for: "the alert") { bench.alerts.contains { $0.contains("shop/vault") } }
+    "Health fails for a dropped route only if that is protected, and only in a new cluster",
+    arguments: [true, false], ["on", "off"])
+  func health(isProtected: Bool, ranks: String) async throws {
+    let annotations = isProtected ? ["router.middlewares": "auth@file"] : [:]
+    let bench = try ControllerBench.running([
+      Ingress("lost", in: "other", hosts: ["b.io"]).with(annotations)
+    ])
+    bench.host.state.settings["ingress.ranks"] = ranks
+    try await bench.waitForAlert(with: "other/lost is not served: there is no Service")
+    try await bench.settle()
+    #expect(bench.failsHealth == (isProtected && ranks == "off"))
+  }
+
+  @Test("Status counts the problems that it leaves out, and never leaves out the worst")
+  func remainder() async throws {
+    var sites = ["a", "b", "c", "d", "e"].map { Ingress($0, in: "other", hosts: ["\($0).example"]) }
+    sites[4] = sites[4].with(["router.middlewares": "auth@file"])
+    let bench = try ControllerBench.running(sites)
+    try await bench.waitForAlert(with: "2 more problems", "other/c and other/d")
+    #expect(bench.alerts.count == 4 && bench.failsHealth)
+  }
+
+  @Test(
+    "An annotation is named exactly if its class ignores it",
+    arguments: [
+      ("server-alias", "www.a.io", [.standard]), ("force-ssl-redirect", "true", [.standard]),
+      ("satisfy", "any", [.standard, .nginx]), ("enable-modsecurity", "true", [.standard, .nginx]),
+      ("router.entrypoints", "web", [.nginx]), ("ssl-redirect", "false", []),
+      (Ingress.traefikPrefix + "redirect-entry-point", "https", [.standard, .nginx]),
+      ("whitelist-source-range", "0.0.0.0/0,::/0", []), ("example.org/owner", "me", []),
+    ] as [(String, String, [IngressProvider])])
+  func ignored(key: String, value: String, providers: [IngressProvider]) {
+    let ingress = Ingress("shop", hosts: ["a.io"]).with([key: value])
+    #expect(
+      [.standard, .nginx].filter { !IgnoredAnnotations.of(ingress, with: $0).isEmpty } == providers)
+  }
+
+  @Test("One notice has all ignored annotations, and advises the class that follows them")
+  func ignoredNotice() async throws {
+    let bench = try ControllerBench.running([
+      Ingress("shop", hosts: ["b.io"]).with(["server-alias": "c.io", "app-root": "/a"])
+    ])
+    try await bench.waitForAlert(with: "shop/shop", "app-root and server-alias")
+    #expect(bench.group.alerts.map { $0.fix.contains(#""ingressClassName":"nginx""#) } == [true])
+  }
+
+  @Test("cert-manager's solver is no protected path", arguments: ["on", "off"])
+  func solver(ranks: String) async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    bench.host.state.settings["ingress.ranks"] = ranks
+    for (name, list) in [("solver", "0.0.0.0/0,::/0"), ("wide", "10.0.0.0/8")] {
+      try bench.api.put(Ingress(name, hosts: ["\(name).io"]).with(["whitelist-source-range": list]))
+    }
+    bench.start()
+    try await bench.waitForAlert(with: "shop/wide", "has no effect")
+    #expect(bench.alerts.count == 1)
+    #expect(try !bench.ownRoutes("").flatMap(\.spec.rules).contains { $0.host == "solver.io" })
+  }
+
+  @Test("A list that contains a trusted proxy is named, until Traefik looks behind the proxy")
+  func proxyInList() async throws {
+    let bench = try ControllerBench.running([
+      Ingress("lan", hosts: ["lan.io"]).forNginx(["whitelist-source-range": "10.0.0.0/24"]),
+      Ingress("far", hosts: ["far.io"]).forNginx(["whitelist-source-range": "10.0.1.0/24"]),
+    ])
+    bench.host.state.settings["traefik.entryPoints.web.forwardedHeaders.trustedIPs"] = "10.0.0.50"
+    try await bench.waitForAlert(with: "shop/lan admits every visitor of the proxy 10.0.0.50")
+    #expect(bench.alerts.count == 1)
+    let advice = try #require(bench.group.alerts[0].fix.split(separator: " ").last)
+    bench.host.state.settings[String(advice.prefix { $0 != "=" })] = "1"
+    try await bench.wait(for: "its end") { bench.alerts.isEmpty }
+  }
+
+  @Test("A route that Traefik lists without its password fails health")
+  func lostPassword() async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-type": "basic"])
+    try bench.api.put(vault)
+    try bench.addTraefik()
+    bench.listIngressesAsRoutes()
+    bench.start()
+    try await bench.waitForAlert(with: "shop/vault is served without its password")
+    #expect(bench.failsHealth)
+    let routes = try #require(try bench.host.state.currentRoutes?())
+    let protected = TraefikRoute(
+      "Host(`b.io`) && PathPrefix(`/`)", on: "web", of: vault,
+      ["middlewares": ["shop-vault-rule-0-path-0-basic-auth@kubernetesingressnginx"]])
+    bench.host.state.currentRoutes = { routes.filter { $0.ingress != "shop/vault" } + [protected] }
+    try await bench.wait(for: "its end") { bench.alerts.isEmpty }
   }
 }

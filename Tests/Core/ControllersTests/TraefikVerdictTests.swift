@@ -1,11 +1,13 @@
 import Basics
 import ControllerKit
+import ControllerLoop
 import FakeKubernetes
 import FoundationEssentials
 import KubernetesObjects
 import Membership
 import PlainText
 import Platform
+import Projections
 import Testing
 import TraefikReports
 
@@ -53,36 +55,19 @@ extension ControllerBench {
     _ ingresses: Ingress..., version: String = TraefikRoute.newestTestedVersion
   ) throws -> ControllerBench {
     let example = ControllerCase(
-      controller: IngressRouteController(), request: "", prepare: { try $0.enableIngress() },
+      controller: IngressRouteController(ranks: RankedRoutes()), request: "",
+      prepare: { try $0.enableIngress() },
       isDone: { _ in true })
     let bench = try ControllerBench(example)
     bench.host.state.settings["ingress.guard"] = "on"
     bench.host.state.routes = try Recording(version: version).routers().map(TraefikRoute.init)
     bench.host.state.traefikLog = try Recording(version: version).log()
-    let name = IngressController.objectName
-    try bench.api.put(Manifest<Kinds.ServiceAccount>(named: name, in: "kube-system"))
-    try bench.api.put(Manifest<Kinds.DaemonSet>(named: name, in: "kube-system"))
-    var service = Manifest<Kinds.Service>(named: name, in: "kube-system")
-    service.body["status"] = ["loadBalancer": ["ingress": [["ip": "10.0.0.1"]]]]
-    try bench.api.put(service)
-    var pod = Manifest<Kinds.Pod>(named: "traefik", in: "kube-system")
-    pod.metadata.labels["app.kubernetes.io/name"] = name
-    pod.body = [
-      "spec": ["nodeName": "n1", "containers": [["image": .string("traefik:v\(version)")]]],
-      "status": ["containerStatuses": [["ready": true]]],
-    ]
-    try bench.api.put(pod)
+    try bench.addTraefik(version: version)
     try bench.api.put(
       Service(named: "web", in: "default"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
     for ingress in ingresses { try bench.api.put(ingress) }
     bench.start()
     return bench
-  }
-
-  fileprivate func waitForAlert(with parts: String...) async throws {
-    try await wait(for: "an alert with \(parts)") {
-      alerts.contains { alert in parts.allSatisfy(alert.contains) }
-    }
   }
 }
 
@@ -127,6 +112,15 @@ extension ControllerBench {
   func otherRoute(version: String) async throws {
     let bench = try ControllerBench.withTraefik(version: version)
     try await bench.waitForAlert(with: "board.example", "default-none")
+  }
+
+  @Test("A dropped route with a middleware fails the health of a new cluster")
+  func health() async throws {
+    let bench = try ControllerBench.withTraefik(Recording.admin, Recording.site("port"))
+    bench.makeIngressNew()
+    try await bench.wait(for: "three alerts") { bench.alerts.count == 3 }
+    let failing = bench.group.alerts.filter { $0.kind == Alert.kubernetes }
+    #expect(failing.count == 2 && !failing.contains { $0.subject == "default/port" })
   }
 
   @Test("A line of a Secret that Traefik quotes is not passed on")
@@ -267,6 +261,11 @@ extension ControllerBench {
     let bench = try ControllerBench.withTraefik(Recording.site("shop"))
     bench.host.state.routes = nil
     try await bench.waitForAlert(with: "muster cannot ask Traefik")
-    #expect(bench.alerts.count == 1)
+    #expect(bench.group.alerts.map(\.kind) == [Alert.ingress])
+    bench.makeIngressNew()
+    try bench.api.put(Recording.admin)
+    try await bench.wait(for: "a failing health, since a protection cannot be checked") {
+      bench.group.alerts.map(\.kind) == [Alert.kubernetes]
+    }
   }
 }

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from applications import ADDRESS, PROGRAMS, add_traefik
+from authority import CREDENTIALS, NAME_SERVER, authority
 from cluster import SERVERS, SINGLE, Cluster
 from machines import DESK, LAB, ROOT, Machine, run, write
 from support.checks import expect, refused, require
@@ -33,6 +34,14 @@ spec:
   rules:
     - host: echo.example
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: echo, port: {number: 80}}}}]}
+"""
+WILDCARD = """
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: wildcard, namespace: kube-system}
+spec:
+  tls: [{hosts: ["*.example.org"], secretName: wildcard}]
+  rules: [{host: "*.example.org"}]
 """
 # Answers a request with its headers.
 ECHO = r'while read -r line && [ ${#line} -gt 1 ]; do all="$all $line"; done; printf "HTTP/1.0 200 OK\r\n\r\n$all"'
@@ -129,14 +138,14 @@ def check_routes(server: Machine) -> None:
 
 @pytest.mark.shape(SINGLE)
 def test_ingress_routes(cluster: Cluster) -> None:
-    """Paths rank rightly, a password is never dropped, and uploads may last."""
+    """With `ingress.ranks=on`, paths rank rightly, a password is never dropped, and uploads may last."""
     server = cluster.machines[0]
     add_traefik()
     listen = f"nc -ll -p 80 -e /busybox sh -c '{COUNT}'"
     server.shell(f"muster kubectl run files --image busybox:lab --port 80 --expose -- {listen}")
     server.shell(f"{CREATE} vault --class public --rule 'vault.example/*=web:80' {PASSWORD}")
     expect("status misses a controller", server, "muster status", "has no ingress controller")
-    cluster.type(server, "muster enable ingress")
+    cluster.type(server, "muster set ingress=on ingress.ranks=on")
     check_protection(server)
     uploads = []
     with ThreadPoolExecutor() as pool:
@@ -175,22 +184,43 @@ def test_ingress_providers(cluster: Cluster) -> None:
     expect("and the cluster is healthy", server, "muster health")
 
 
+def run_trial(server: Machine, module: str, address: str, seeds: range) -> None:
+    """SITE_SEEDS may name other seeds."""
+    write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
+    kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
+    chosen = os.environ.get("SITE_SEEDS", "").split() or [str(seed) for seed in seeds]
+    trial = ["env", f"PYTHONPATH={ROOT}/Tests/EndToEnd", "python3", "-m", f"support.{module}"]
+    places = ["--kubeconfig", kubeconfig, "--traefik", PROGRAMS / "traefik", "--applications", DESK]
+    print(run(*desk.enter(), *trial, *places, "--ingress", address, *chosen, limit=300 + 60 * len(chosen)))
+
+
 @pytest.mark.shape(SINGLE)
 def test_ingress_laws(cluster: Cluster) -> None:
-    """muster's routes harm no site and leave no hole, for generated Ingresses. SITE_SEEDS may name other seeds."""
+    """Generated sites get plain Traefik's answers, apart from the redirect and the denials of dropped routes."""
+    server = cluster.machines[0]
+    add_definitions(server, *KINDS)
+    server.shell(f"{CREATE} office --class nginx --rule 'office.invalid/*=web:80' {NGINX}/allowlist-source-range=none")
+    server.shell("muster kubectl apply -f -", WILDCARD)
+    with authority(cluster, lifetime=90 * 86400):
+        write(server.path("/root/dns.env"), CREDENTIALS)
+        acme = f"acme.email=me@example.org acme.dns=rfc2136 acme.credentials=/root/dns.env acme.resolvers={NAME_SERVER}"
+        cluster.type(server, f"muster set {acme} traefik.providers.providersthrottleduration=500ms")
+        expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "ingressnginx", "kubernetesgateway")
+        words = "default/office is not served. Traefik says:"
+        expect("a dropped protection fails health, in Traefik's words", server, "muster health", words, code=1)
+        server.shell("muster kubectl delete ingress office")
+        expect("the wildcard is there", server, "muster kubectl -n kube-system get secret wildcard")
+        run_trial(server, "site_trial", ADDRESS, range(1, 11))
+
+
+@pytest.mark.shape(SINGLE)
+def test_ingress_rank_laws(cluster: Cluster) -> None:
+    """With `ingress.ranks=on`, muster's routes harm no site and leave no hole, for generated Ingresses."""
     server = cluster.machines[0]
     add_traefik()
     add_definitions(server, "traefik.io")
     server.shell(f"{CREATE} first --class nginx --rule 'first.example/*=web:80'")
-    cluster.type(server, "muster set ingress=on traefik.providers.providersthrottleduration=100ms")
+    cluster.type(server, "muster set ingress=on ingress.ranks=on traefik.providers.providersthrottleduration=100ms")
     expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "kubernetesingressnginx")
     server.shell("muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 3m")
-    server.shell(f"{CREATE} office --class nginx --rule 'office.invalid/*=web:80' {NGINX}/allowlist-source-range=none")
-    expect("status has Traefik's words", server, "muster status", "default/office is not served. Traefik says:")
-    server.shell("muster kubectl delete ingress office")
-    write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
-    kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
-    seeds = os.environ.get("SITE_SEEDS", "1 2 3 4 5 6 7 8").split()
-    trial = ["env", f"PYTHONPATH={ROOT}/Tests/EndToEnd", "python3", "-m", "support.site_trial"]
-    places = ["--kubeconfig", kubeconfig, "--traefik", PROGRAMS / "traefik", "--applications", DESK]
-    print(run(*desk.enter(), *trial, *places, "--ingress", server.address, *seeds, limit=300 + 60 * len(seeds)))
+    run_trial(server, "ranked_trial", server.address, range(1, 9))

@@ -1,12 +1,13 @@
 """muster says in Traefik's words why a site is not served, and nobody else can read Traefik's API."""
 
 import json
+import re
 
 import pytest
 from applications import add_traefik
 from cluster import SINGLE, Cluster
 from machines import Machine, run
-from support.checks import expect, require
+from support.checks import expect, refused, require
 from support.ingresses import CREATE, DAEMON_SET, NGINX, add_definitions, get
 
 ROUTER = "--annotation traefik.ingress.kubernetes.io/router"
@@ -36,6 +37,16 @@ spec:
   routes: [{kind: Rule, match: Host(`mixed.example`) && Path(`/other`), services: [{name: web, port: 80}]}]
   tls: {}
 """
+WITHOUT_SERVICE = """
+apiVersion: traefik.io/v1alpha1
+kind: IngressRoute
+metadata: {name: lost}
+spec:
+  routes: [{kind: Rule, match: Host(`lost.example`), middlewares: [{name: admins}], services: [{name: gone, port: 80}]}]
+"""
+LIST = "nginx.ingress.kubernetes.io/whitelist-source-range"
+LISTED = f"{CREATE} solver --rule 'solver.example/*=web:80' --annotation {LIST}"
+NARROWED = f"muster kubectl annotate --overwrite ingress solver {LIST}=10.0.0.0/8"
 desk = Machine("desk")
 
 
@@ -53,6 +64,7 @@ def check_words(server: Machine) -> None:
     expect("a missing Secret is named", server, "muster status", f"admin {says}", "secret 'default/admins' not found")
     expect("also in an Event", server, "muster kubectl describe ingress admin", "secret 'default/admins' not found")
     expect("the path stays closed", desk, get("shop.example/hostname"), "=403")
+    expect("and health fails", server, "muster health", f"admin {says}", code=1)
     expect("the log gives the provider's reason", server, "muster status", f"snippet {says}", "snippet annotations")
 
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
@@ -62,6 +74,31 @@ def check_words(server: Machine) -> None:
     expect("the advice cures the site", desk, get("snippet.example"), "=200")
     expect("the Secret brings the password", desk, get("shop.example/hostname"), "=401")
     expect("both notices end", server, "muster status | grep --count Traefik", "0", code=1)
+    expect("and health holds", server, "muster health")
+
+
+def check_reports(server: Machine) -> None:
+    """muster leaves these to Traefik, and says what that makes of them."""
+    server.shell("muster kubectl create secret generic clients --from-file ca.crt=/var/lib/muster/kubernetes/ca.crt")
+    server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users())
+    server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES + "---" + WITHOUT_SERVICE)
+    password = f"--class nginx {NGINX}/auth-type=basic {NGINX}/auth-secret"
+    options = f"{ROUTER}.tls.options=default-strict@kubernetescrd"
+    server.shell(
+        f"""{CREATE} tool --rule 'tool.example/*=web:80' {password}=gone
+        {CREATE} works --rule 'works.example/*=web:80' {password}=users
+        {CREATE} mixed --rule 'mixed.example/*=web:80' {options}
+        {CREATE} strict --rule 'strict.example/*=web:80' {options}"""
+    )
+    reasons = ["default/tool is", "auth secret", "mixed is served without its client certificates", "default/lost"]
+    expect("each lost protection fails health", server, "muster health", *reasons, code=1)
+    require("the others are not named", not re.search("default/(works|strict)", server.shell("muster status")))
+    stranger = get("https://strict.example", "--insecure") + " || true"
+    require("a denial costs its host no client certificates", "=000" in desk.shell(stranger))
+    server.shell("muster kubectl delete ingress/tool ingress/works ingress/mixed ingress/strict ingressroute/lost")
+    refused("a list without effect is refused", server, f"{LISTED}=10.0.0.0/8", "has no effect")
+    server.shell(f"{LISTED}=0.0.0.0/0,::/0")
+    refused("also in place of one that admits everybody", server, NARROWED, "has no effect")
 
 
 def check_privacy(server: Machine) -> None:
@@ -74,10 +111,7 @@ def check_privacy(server: Machine) -> None:
 
 
 def check_holes(server: Machine) -> None:
-    """Plain Traefik serves each of these without its protection."""
-    server.shell("muster kubectl create secret generic clients --from-file ca.crt=/var/lib/muster/kubernetes/ca.crt")
-    server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users())
-    server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES)
+    """Plain Traefik serves each of these without its protection. `ingress.ranks=on` closes them."""
     password = f"--class nginx {NGINX}/auth-type=basic {NGINX}/auth-secret=users"
     options = f"{ROUTER}.tls.options=default"
     server.shell(
@@ -120,5 +154,7 @@ def test_ingress_reasons(cluster: Cluster) -> None:
     expect("Traefik has the provider", server, DAEMON_SET, "kubernetescrd")
     check_words(server)
     check_privacy(server)
+    check_reports(server)
+    cluster.type(server, "muster set ingress.ranks=on")
     check_holes(server)
     check_own_settings(cluster, server)

@@ -59,12 +59,12 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
     first = cluster.machines[0]
     machines.share(package)
     for machine in cluster.machines:
-        require("the pods stay while a server has the last release", "--api." not in first.shell(DAEMON_SET))
         installing.set()
         machine.shell(f"{FIND_LIBRARIES}; apt install --yes /shared/muster.deb")
         installing.clear()
         machine.shell("muster health --wait --timeout 3m")
-    expect("Traefik gets new pods", first, DAEMON_SET, "--api.basepath")
+    expect("the cluster keeps its ranks", first, "muster get ingress.ranks", "on")
+    expect("and Traefik its strict prefixes", first, DAEMON_SET, "strictprefixmatching=true")
     first.shell(ROLLOUT)
     first.shell(f"{CREATE} office --class nginx --rule 'office.example/*=web:80' {NGINX}/allowlist-source-range=none")
     for server in cluster.servers:

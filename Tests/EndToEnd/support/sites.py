@@ -1,176 +1,217 @@
-"""Sets of Ingresses as charts and guides write them, and the two laws that muster's routes keep for them."""
+"""Sets of sites as charts, guides and cert-manager write them, and the law that a new cluster keeps for them."""
 
+import json
 import random
-import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-NGINX = "nginx.ingress.kubernetes.io/"
-ROUTER = "traefik.ingress.kubernetes.io/router."
-MOST_SITES = 6
-HOSTS = ["", "*.a.io", "s.a.io", "s.a.io", "s.a.io", "shop.example.org"]
-STEMS = ["/", "/", "/api", "/admin", "/metrics", "/api/login", "/grafana-dashboards"]
-# Each protection, with its annotations and whether Traefik can follow them. # stands for the site's number.
-PROTECTIONS: dict[str, list[tuple[dict[str, str], bool]]] = {
-    "traefik": [
-        ({ROUTER + "middlewares": "default-password#@kubernetescrd"}, True),
-        ({ROUTER + "middlewares": "default-password#@kubernetescrd", ROUTER + "entrypoints": "websecure"}, True),
-        ({ROUTER + "middlewares": "default-without-secret@kubernetescrd"}, False),
-        ({ROUTER + "middlewares": "default-missing@kubernetescrd"}, False),
-    ],
-    "nginx": [
-        ({NGINX + "auth-type": "basic", NGINX + "auth-secret": "auth", NGINX + "auth-realm": "site#"}, True),
-        ({NGINX + "auth-type": "basic", NGINX + "auth-secret": "auth", NGINX + "auth-realm": "site#"}, True),
-        ({NGINX + "auth-type": "basic", NGINX + "auth-secret": "missing"}, False),
-        ({NGINX + "whitelist-source-range": "192.0.2.0/24,"}, False),
-        ({NGINX + "configuration-snippet": "deny all;"}, False),
-        # Another Ingress of the host takes its effect away.
-        ({NGINX + "auth-tls-secret": "default/clients"}, False),
-    ],
-}
+from support.routers import Router
+from support.site_bench import MOST_SITES, NGINX, ROUTER, Answer, Request
 
-
-@dataclass(frozen=True)
-class Request:
-    is_secure: bool
-    host: str
-    path: str
-
-
-REQUESTS = [
-    Request(is_secure, host, path)
-    for is_secure in (False, True)
-    for host in ("s.a.io", "t.a.io", "shop.example.org", "other.example")
-    for path in [*sorted(set(STEMS)), "/x", "/api/x", "/admin/x", "/administrator", "/grafana-dashboards/x"]
+# muster has a certificate for the wildcard of this domain.
+CERTIFIED = "example.org"
+CHALLENGE = "/.well-known/acme-challenge/LoqXcYV8q5ONbJQx"
+STEMS = ["/", "/", "/a", "/api", "/admin", "/api/login", "/grafana-dashboards"]
+PATHS = [*sorted(set(STEMS)), "/x", "/api/x", "/admin/x", "/administrator", CHALLENGE]
+PASSWORD = {ROUTER + "middlewares": "default-password#@kubernetescrd"}
+# Each protection of the standard provider, and whether Traefik drops its route. # stands for the site's number.
+PROTECTIONS = [
+    (PASSWORD, False),
+    (PASSWORD, False),
+    ({ROUTER + "middlewares": "default-without-secret@kubernetescrd"}, True),
+    ({ROUTER + "middlewares": "default-missing@kubernetescrd"}, True),
+    (PASSWORD | {ROUTER + "entrypoints": "https"}, True),
+    (PASSWORD | {ROUTER + "priority": "high"}, True),
 ]
-
-
-@dataclass(frozen=True)
-class Answer:
-    """The status is 0 after a failed handshake. `site` has answered, or has asked for its password."""
-
-    status: int
-    site: int | None = None
+ROUTER_OPTIONS = [
+    {ROUTER + "entrypoints": "web"},
+    {ROUTER + "entrypoints": "websecure"},
+    {ROUTER + "tls": "true"},
+    {ROUTER + "priority": "5"},
+    {ROUTER + "priority": "100"},
+    {"muster/redirect": "false"},
+]
+NGINX_OPTIONS = [
+    {NGINX + "auth-type": "basic", NGINX + "auth-secret": "auth", NGINX + "auth-realm": "site#"},
+    {NGINX + "auth-type": "basic", NGINX + "auth-secret": "missing"},
+    {NGINX + "whitelist-source-range": "192.0.2.0/24,"},
+    {NGINX + "configuration-snippet": "deny all;"},
+    {NGINX + "use-regex": "true"},
+]
+DENIED = Answer(403)
+REDIRECTED = Answer(301)
 
 
 @dataclass(frozen=True)
 class Rule:
     host: str
-    stem: str
-    tail: str
-    kind: str
-
-    @property
-    def rank(self) -> tuple[int, int, bool]:
-        """The order of Kubernetes's specification."""
-        host = 0 if not self.host else 1 if self.host.startswith("*") else 2
-        return host, len(self.stem.rstrip("/")), self.kind == "Exact"
-
-    def matches(self, request: Request, is_loose: bool) -> bool:
-        """With the class nginx, a prefix may be loose: it then ends anywhere in a segment."""
-        if self.host not in ("", request.host, "*." + request.host.partition(".")[2]):
-            return False
-        if self.kind == "Exact":
-            return request.path == self.stem
-        if self.tail or is_loose:
-            return re.match(self.stem + self.tail, request.path) is not None
-        return (request.path + "/").startswith(self.stem.rstrip("/") + "/")
+    path: str
+    kind: str = "Prefix"
 
 
 @dataclass(frozen=True)
 class Site:
-    """One Ingress, whose backend answers with its number."""
+    """One object, whose backend answers with its number. `kind` is IngressRoute, HTTPRoute or an Ingress's class."""
 
+    name: str
     number: int
-    ingress_class: str
+    kind: str
     rules: tuple[Rule, ...]
-    annotations: dict[str, str]
-    is_protected: bool
-    is_broken: bool
+    annotations: dict[str, str] = field(default_factory=dict)
+    # For an IngressRoute or an HTTPRoute.
+    entry_points: tuple[str, ...] = ("web", "websecure")
+    middleware: str | None = None
+    has_service: bool = True
+    # Whether it is a protected Ingress of the standard provider that Traefik drops.
+    needs_denial: bool = False
 
-    def rank(self, request: Request, is_loose: bool) -> tuple[int, int, bool] | None:
-        """Returns that of its best rule for a request; None if no rule matches."""
-        if not request.is_secure and ROUTER + "entrypoints" in self.annotations:
-            return None
-        is_loose = is_loose and self.ingress_class == "nginx"
-        return max((rule.rank for rule in self.rules if rule.matches(request, is_loose)), default=None)
-
-    def protects(self, request: Request) -> bool:
-        return self.is_protected and (request.is_secure or NGINX + "auth-tls-secret" not in self.annotations)
-
-    def manifest(self, name: str) -> dict[str, Any]:
-        backend = {"service": {"name": f"site{self.number}", "port": {"number": 80}}}
+    def manifest(self) -> dict[str, Any]:
+        service = f"site{self.number}" if self.has_service else "gone"
+        metadata = {"name": self.name, "annotations": self.annotations, "labels": {"generated": "true"}}
+        if self.kind == "IngressRoute":
+            head = {"apiVersion": "traefik.io/v1alpha1", "kind": self.kind}
+            return head | {"metadata": metadata, "spec": self.ingress_route(service)}
+        if self.kind == "HTTPRoute":
+            head = {"apiVersion": "gateway.networking.k8s.io/v1", "kind": self.kind}
+            return head | {"metadata": metadata, "spec": self.http_route(service)}
+        backend = {"service": {"name": service, "port": {"number": 80}}}
         rules = [
-            {
-                "host": rule.host,
-                "http": {"paths": [{"path": rule.stem + rule.tail, "pathType": rule.kind, "backend": backend}]},
-            }
+            {"host": rule.host, "http": {"paths": [{"path": rule.path, "pathType": rule.kind, "backend": backend}]}}
             for rule in self.rules
         ]
+        return {"kind": "Ingress", "metadata": metadata, "spec": {"ingressClassName": self.kind, "rules": rules}}
+
+    def ingress_route(self, service: str) -> dict[str, Any]:
+        middlewares = [{"name": self.middleware}] if self.middleware else []
+        target = {"kind": "Rule", "middlewares": middlewares, "services": [{"name": service, "port": 80}]}
+        routes = [target | {"match": self.rule_text(rule)} for rule in self.rules]
+        return {"entryPoints": self.entry_points, "routes": routes}
+
+    def http_route(self, service: str) -> dict[str, Any]:
+        """It has all the fields that the published definitions would fill in."""
+        gateway = {"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "gate"}
+        backend = {"group": "", "kind": "Service", "name": service, "port": 80, "weight": 1}
+        paths = [{"type": "Exact" if rule.kind == "Exact" else "PathPrefix", "value": rule.path} for rule in self.rules]
         return {
-            "metadata": {"name": name, "annotations": self.annotations, "labels": {"generated": "true"}},
-            "spec": {"ingressClassName": self.ingress_class, "rules": rules},
+            "parentRefs": [gateway | {"sectionName": name} for name in self.entry_points],
+            "hostnames": [self.rules[0].host] if self.rules[0].host else [],
+            "rules": [{"matches": [{"path": path} for path in paths], "backendRefs": [backend]}],
         }
 
+    def rule_text(self, rule: Rule) -> str:
+        matcher = "Path" if rule.kind == "Exact" else self.annotations.get(ROUTER + "pathmatcher", "PathPrefix")
+        return (f"Host({json.dumps(rule.host)}) && " if rule.host else "") + f"{matcher}({json.dumps(rule.path)})"
 
-def generate_site(number: int, dice: random.Random) -> Site:
-    ingress_class = dice.choice(["traefik", "nginx"])
-    annotations, works = dice.choice(PROTECTIONS[ingress_class]) if dice.random() < 0.5 else ({}, True)
-    is_protected = bool(annotations)
-    annotations = {key: value.replace("#", str(number)) for key, value in annotations.items()}
-    has_patterns = dice.random() < 0.3
-    if has_patterns:
-        nginx = {NGINX + "use-regex": "true", NGINX + "rewrite-target": "/$2"}
-        annotations |= nginx if ingress_class == "nginx" else {ROUTER + "pathmatcher": "PathRegexp"}
-    rules = []
-    for stem in dice.sample(sorted(set(STEMS)) + ["/"], dice.choice([1, 1, 2])):
-        kind, tail = dice.choice(["Prefix", "Prefix", "Exact", "ImplementationSpecific"]), ""
-        if has_patterns:
-            tail = "(.*)" if stem == "/" else "(/|$)(.*)"
-            # Countless guides have that type, with which Traefik drops the Ingress.
-            kind = "Prefix" if ingress_class == "nginx" and dice.random() < 0.3 else "ImplementationSpecific"
-            works = works and kind != "Prefix"
-        rules.append(Rule(dice.choice(HOSTS), stem, tail, kind))
-    return Site(number, ingress_class, tuple(rules), annotations, is_protected, is_protected and not works)
+    def lost_routers(self) -> list[Router]:
+        """Returns the routes that Traefik would have for a dropped Ingress, if its owner had made no mistake."""
+        named = self.annotations.get(ROUTER + "entrypoints")
+        entry_points = {named} if named in ("web", "websecure") else {"web", "websecure"}
+        if ROUTER + "tls" in self.annotations:
+            entry_points.discard("web")
+        chosen = self.annotations.get(ROUTER + "priority", "")
+        return [
+            Router(text, int(chosen) if chosen.isdigit() else len(text), "kubernetes", frozenset(entry_points))
+            for text in map(self.rule_text, self.rules)
+        ]
+
+
+def hosts_of(seed: int) -> list[str]:
+    """No other seed has them, so many seeds can be tried at once."""
+    return [f"shop{seed}.{CERTIFIED}", f"s.a{seed}.io", f"t.a{seed}.io", f"www.b{seed}.io"]
+
+
+def generate_rules(seed: int, dice: random.Random) -> tuple[Rule, ...]:
+    shop, short, _, _ = hosts_of(seed)
+    # A rule without a host also concerns the seeds that are tried beside its own.
+    hosts = [shop, shop, shop, short, short, f"*.a{seed}.io"] + ["", "", ""] * (seed % 10 == 1)
+    kinds = ["Prefix", "Prefix", "Exact", "ImplementationSpecific"]
+    stems = sorted(set(dice.sample(STEMS, dice.choice([1, 1, 2]))))
+    return tuple(Rule(dice.choice(hosts), stem, dice.choice(kinds)) for stem in stems)
+
+
+def vary_standard(site: Site, dice: random.Random) -> Site:
+    protection, is_dropped = dice.choice(PROTECTIONS) if dice.random() < 0.6 else ({}, False)
+    annotations = (dice.choice(ROUTER_OPTIONS) if dice.random() < 0.4 else {}) | protection
+    rules = site.rules
+    if dice.random() < 0.2:
+        annotations[ROUTER + "pathmatcher"] = "PathRegexp"
+        rules = tuple(Rule(rule.host, rule.path + r"(/\w*)?$", "ImplementationSpecific") for rule in rules)
+    has_service = dice.random() < 0.9
+    needs_denial = bool(protection) and (is_dropped or not has_service)
+    return replace(site, rules=rules, annotations=annotations, has_service=has_service, needs_denial=needs_denial)
+
+
+def generate_site(seed: int, number: int, earlier: list[Site], dice: random.Random) -> Site:
+    kinds = ["traefik", "traefik", "traefik", "public", "nginx", "nginx", "IngressRoute", "HTTPRoute", "solver"]
+    site = Site(f"seed{seed}-{number}", number, dice.choice(kinds), generate_rules(seed, dice))
+    if earlier and earlier[-1].kind == "nginx" and dice.random() < 0.4:
+        canary = {NGINX + "canary": "true", NGINX + "canary-by-header": "X-Canary"}
+        return replace(site, kind="nginx", rules=earlier[-1].rules, annotations=canary)
+    if site.kind == "solver":
+        everybody = {NGINX + "whitelist-source-range": "0.0.0.0/0,::/0"}
+        rule = Rule(dice.choice(hosts_of(seed)), CHALLENGE, dice.choice(["Exact", "ImplementationSpecific"]))
+        return replace(site, kind=dice.choice(["traefik", "public", "nginx"]), rules=(rule,), annotations=everybody)
+    if site.kind == "nginx":
+        alias = {NGINX + "server-alias": hosts_of(seed)[3]} if dice.random() < 0.3 else {}
+        return replace(site, annotations=alias | (dice.choice(NGINX_OPTIONS) if dice.random() < 0.5 else {}))
+    if site.kind in ("IngressRoute", "HTTPRoute"):
+        entry_points = dice.choice([("web",), ("websecure",), ("web", "websecure")])
+        middleware = dice.choice([None, f"password{number}", "missing"]) if site.kind == "IngressRoute" else None
+        return replace(site, entry_points=entry_points, middleware=middleware)
+    return vary_standard(site, dice)
 
 
 def generate(seed: int) -> list[Site]:
     dice = random.Random(seed)
-    return [generate_site(number, dice) for number in range(dice.randint(3, MOST_SITES))]
+    sites: list[Site] = []
+    for number in range(dice.randint(3, MOST_SITES)):
+        site = generate_site(seed, number, sites, dice)
+        annotations = {key: value.replace("#", str(number)) for key, value in site.annotations.items()}
+        sites.append(replace(site, annotations=annotations))
+    return sites
 
 
-def hole(sites: list[Site], request: Request, answer: Answer, notices: dict[int, str]) -> str | None:
-    """No request that a protected rule matches reaches an application, unless by a more specific rule.
-
-    The class nginx takes no priority. Where that leaves no room for a denial, muster has to say so.
-    """
-    if answer.status != 200 or answer.site is None:
-        return None
-    if sites[answer.site].protects(request):
-        return f"site {answer.site} answers without its protection"
-    taken = sites[answer.site].rank(request, is_loose=True)
-    for site in sites:
-        rank = site.rank(request, is_loose=False)
-        is_announced = site.ingress_class == "nginx" and "can fall open" in notices.get(site.number, "")
-        if site.protects(request) and rank and (not taken or rank >= taken) and not is_announced:
-            return f"site {answer.site} gets a request that site {site.number} protects"
-    return None
+def requests_for(seed: int, sites: list[Site]) -> list[Request]:
+    has_canary = any(NGINX + "canary" in site.annotations for site in sites)
+    return [
+        Request(is_secure, host, path, wants_canary)
+        for is_secure in (False, True)
+        for host in hosts_of(seed)
+        for path in PATHS
+        for wants_canary in ([False, True] if has_canary else [False])
+    ]
 
 
-def harm(sites: list[Site], request: Request, plain: Answer, answer: Answer, notices: dict[int, str]) -> str | None:
-    """A request that plain Traefik serves is served alike, except for the ranking and for broken protections."""
-    if plain.site is None or answer == plain:
-        return None
-    before = sites[plain.site].rank(request, is_loose=False) or (0, 0, False)
-    if answer.site is not None and (sites[answer.site].rank(request, is_loose=True) or (-1, 0, False)) >= before:
-        return None
-    # The class nginx takes no priority. muster has to name a path that loses, and closes a protected one.
-    named = [sites[number] for number, text in notices.items() if "requests for" in text]
-    losers = [site for site in named if site.ingress_class == "nginx"]
-    if answer.site is not None and sites[plain.site] in losers:
-        return None
-    for site in sites:
-        is_closed = site.is_broken or site.is_protected and site in losers
-        if answer.status == 403 and is_closed and site.rank(request, is_loose=True):
+class Law:
+    """A request gets plain Traefik's answer, apart from the redirect, and a 403 in place of a dropped protection."""
+
+    def __init__(self, host: str, sites: list[Site], routers: list[Router]) -> None:
+        """Takes all sites that exist, and the routes that plain Traefik has made of them."""
+        self.routers = [router for router in routers if router.may_match(host)]
+        lost = [router for site in sites if site.needs_denial for router in site.lost_routers()]
+        self.lost = [router for router in lost if router.may_match(host)]
+        self.secure = [router for router in self.routers if "websecure" in router.entry_points]
+        is_refused = any(
+            "muster/redirect" in site.annotations and rule.host == host for site in sites for rule in site.rules
+        )
+        has_https = any(host in router.rule for router in self.secure)
+        self.may_redirect = host.endswith(CERTIFIED) and has_https and not is_refused
+        secure_rules = {router.rule for router in self.secure}
+        self.must_redirect = self.may_redirect and all(router.rule in secure_rules for router in self.routers)
+
+    def violation(self, request: Request, plain: Answer, answer: Answer) -> str | None:
+        matching = [router for router in self.routers if router.is_enabled and router.takes(request)]
+        if not request.is_secure and self.may_redirect and answer == REDIRECTED:
+            has_target = any(router.takes(replace(request, is_secure=True)) for router in self.secure)
+            return "the redirect leads to no route" if matching and not has_target else None
+        if not request.is_secure and self.must_redirect:
+            return f"it gets {answer} in place of the redirect"
+        best = max((router.priority for router in matching), default=-(2**31))
+        denial = max((router.priority - 1 for router in self.lost if router.takes(request)), default=None)
+        if denial is not None and (denial > best or denial == best and answer == DENIED):
+            return None if answer == DENIED else f"its protected route is dropped, and it gets {answer}"
+        # Traefik orders the routes of one provider and one priority by chance.
+        providers = [router.provider for router in matching if router.priority == best]
+        if answer == plain or len(providers) > len(set(providers)):
             return None
-    return f"plain Traefik gives {plain}, and muster's gives {answer}"
+        return f"plain Traefik gives {plain}, and muster's gives {answer}"

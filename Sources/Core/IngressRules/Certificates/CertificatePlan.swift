@@ -12,7 +12,7 @@ struct CertificatePlan {
   private static let routeRetention = Duration.seconds(60)
 
   var problems: [IngressProblem] = []
-  private(set) var redirects = Redirects()
+  var redirects = RedirectWishes()
   private let setup: KubernetesSetup
   /// In whole seconds, like the times in the records.
   private let now: Timestamp

@@ -29,6 +29,8 @@ struct DesiredCertificates {
 
   private(set) var all: [DesiredCertificate] = []
   private(set) var problems: [IngressProblem] = []
+  /// The hosts that one of their Ingresses keeps from the redirect.
+  private(set) var unredirected: Set<String> = []
   /// The namespaces with a route for each host, and for some host below each wildcard.
   private var serving: [String: Set<String>] = [:]
   private var servingBelow: [String: Set<String>] = [:]
@@ -68,25 +70,22 @@ struct DesiredCertificates {
     }
     noteOtherRoutes(providers, &pass)
     guard pass.isComplete else { return nil }
-    let exempt = Set(ingresses.unsorted.filter(\.refusesRedirect).flatMap(\.spec.rules).map(\.host))
-    let wanted = bySecret.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }
-    all = wanted.map { sparing(exempt, in: $0.value) }
+    all = bySecret.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
+    unredirected = Set(
+      ingresses.unsorted.filter(\.refusesRedirect).flatMap(\.spec.rules).map(\.host))
+    if providers.hasRanks {
+      let insisting = insistingHosts
+      unredirected = unredirected.filter { !HostName.covers(insisting, $0) }
+    }
   }
 
-  /// An Ingress that only asks for a wildcard must not redirect the sites that refuse that. So the
-  /// other hosts below it take the wildcard's place.
-  private func sparing(_ exempt: Set<String>, in desired: DesiredCertificate) -> DesiredCertificate
-  {
-    var desired = desired
-    for wildcard in Set(exempt.map(HostName.wildcard(above:))) {
-      guard let ingress = desired.redirected[wildcard],
-        ingress.spec.rules.allSatisfy({ $0.host != wildcard || $0.paths.isEmpty })
-      else { continue }
-      for host in serving.keys where HostName.wildcard(above: host) == wildcard {
-        desired.redirected[host] = exempt.contains(host) || host == wildcard ? nil : ingress
-      }
+  /// In an older cluster, an Ingress that serves these hosts has them redirected, whatever another
+  /// one says. An Ingress that only asks for a wildcard does not.
+  private var insistingHosts: Set<String> {
+    let insisting = all.flatMap(\.redirected).filter { host, ingress in
+      !host.hasPrefix("*") || ingress.spec.rules.contains { $0.host == host && !$0.paths.isEmpty }
     }
-    return desired
+    return Set(insisting.map(\.key))
   }
 
   private mutating func isLeftAlone(

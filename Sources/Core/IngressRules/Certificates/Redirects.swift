@@ -1,120 +1,148 @@
 import AddOnControllers
 import ControllerKit
 import KubernetesObjects
-import Membership
 import PlainText
+import TraefikReports
 
-/// Leads the HTTP requests of sites with a certificate to HTTPS, unless a proxy has ended TLS.
-///
-/// Such a proxy sends the redirected request to port 80 again. Traefik sees that only in the header
-/// of a trusted proxy. For all others, muster asks for a path of its own, as a visitor would.
-package struct Redirects {
-  /// On port 80 it always redirects, so it leads to itself if HTTPS requests arrive there.
-  package static let checkPath: String = "/.well-known/muster-proxy-check"
-  private static let checkName = "muster-proxy-check"
-  /// The hosts at which the check has last led to itself.
-  private static let proxiedAnnotation = "muster/proxied"
-  private static let fileName = "muster-redirect.yaml"
-
+/// The hosts whose certificates call for a redirect to HTTPS.
+struct RedirectWishes {
   /// The hosts that want a redirect, with an Ingress of each.
   var wanted: [String: Ingress] = [:]
   /// The hosts that have a certificate.
   var secured: Set<String> = []
+  /// The hosts that an Ingress keeps from the redirect.
+  var refused: Set<String> = []
+}
 
-  /// Returns the Ingresses for the redirect and the check, and keeps Traefik's file.
-  func plan(
-    among ingresses: ObjectList<Ingress>, _ problems: inout [IngressProblem],
+/// Decides which hosts are redirected to HTTPS.
+///
+/// A redirect begins on evidence: Traefik lists a route by HTTPS, and no stranger answers the check
+/// for a proxy. It also ends only on evidence, so a restart of Traefik opens no site to HTTP.
+struct Redirects {
+  /// Of several, the last counts.
+  private enum Verdict: Comparable { case safe, unknown, harmful }
+
+  private(set) var problems: [IngressProblem] = []
+  private let wishes: RedirectWishes
+  private let present: RedirectRoutes
+  /// Nil until Traefik has answered.
+  private let evidence: HTTPSEvidence?
+  /// Without its route, the check would get an application's answer.
+  private let canCheck: Bool
+  private var proxied: [String] = []
+  /// An Ingress of each host.
+  private var owners: [String: Ingress] = [:]
+
+  init(
+    _ wishes: RedirectWishes, among ingresses: ObjectList<Ingress>, _ traefik: TraefikObservation,
     _ pass: inout ControllerPass
-  ) -> [Ingress] {
-    let maps = pass.list(ConfigMap.named(IngressController.objectName, in: AddOnObjects.namespace))
-    let map = maps?.first { $0.metadata.isManaged && !$0.metadata.isEnding }
-    let last = ingresses["\(AddOnObjects.namespace)/\(Self.checkName)"]?.metadata.annotations
-    let known = Set(TypedValue.items(last?[Self.proxiedAnnotation] ?? ""))
-    let earlier = ingresses["\(AddOnObjects.namespace)/muster-redirect"]?.spec.rules.map(\.host)
-    var hosts: [String] = []
-    var proxied: [String] = []
-    for (host, ingress) in wanted.sorted(by: { $0.key < $1.key }) where secured.contains(host) {
-      let verdict = isProxied(host, earlier: known.contains(host), &pass)
-      if verdict ?? known.contains(host) {
-        proxied.append(host)
-        problems.append(Self.problem(of: ingress, on: host, pass))
-      } else if verdict != nil || earlier?.contains(host) == true
-        || map?.data[Self.fileName]?.contains("`\(host)`") == true
-      {
-        hosts.append(host)
-      }
+  ) {
+    self.wishes = wishes
+    present = RedirectRoutes(among: ingresses, &pass)
+    evidence = traefik.latest.map { routes in
+      HTTPSEvidence(
+        routes.filter { route in
+          // muster's routes go on being listed for a moment after their Ingresses.
+          route.ingress.map { ingresses[$0]?.isOwnRoute == false } ?? !route.name.hasSuffix("@file")
+        })
     }
-    // An Ingress cannot ask for a header. A file can, but takes a minute to reach the pods.
-    let usesFile = Self.trustsProxy(pass.cluster.setup)
-    if let map, pass.isComplete {
-      pass.update(map, to: "write the redirect into the ConfigMap \(map.fullName)") {
-        $0.data[Self.fileName] = usesFile && !hosts.isEmpty ? Self.file(for: hosts) : nil
-      }
+    canCheck =
+      traefik.routes["\(AddOnObjects.namespace)/\(RedirectRoutes.checkName)"]?
+      .contains { $0.isEnabled && $0.entryPoints.contains("websecure") } == true
+    for ingress in ingresses where !ingress.isOwnRoute {
+      for rule in ingress.spec.rules { owners[rule.host] = owners[rule.host] ?? ingress }
     }
-    var check = Self.route(
-      Self.checkName, hosts: wanted.keys.filter { !$0.hasPrefix("*") }.sorted(),
-      .init(Self.checkPath, type: "Exact", to: OwnRoutes.noBackend), OwnRoutes.highPriority + 1)
-    check[router: "middlewares"] = "https@file,ready@file"
-    check.metadata.annotations[Self.proxiedAnnotation] = proxied.joined(separator: ",")
-    let redirect = Self.route(
-      "muster-redirect", hosts: usesFile ? [] : hosts, .init("/", to: OwnRoutes.noBackend),
-      OwnRoutes.highPriority)
-    return [check, redirect]
+    owners.merge(wishes.wanted) { _, wanting in wanting }
   }
 
-  /// Returns nil until the first request has ended.
-  /// - Parameter earlier: the verdict that stays if the site does not answer.
-  private func isProxied(_ host: String, earlier: Bool, _ pass: inout ControllerPass) -> Bool? {
-    guard !host.hasPrefix("*") else { return false }
+  /// Returns the Ingresses for the redirect and the check.
+  mutating func plan(_ pass: inout ControllerPass) -> [Ingress] {
+    let secured = wishes.wanted.keys.filter(wishes.secured.contains)
+    let wildcards = secured.filter { $0.hasPrefix("*") }.sorted()
+    let named = Set(secured + wildcards.flatMap(hosts(below:))).subtracting(wildcards)
+    var verdicts: [String: Verdict] = [:]
+    for host in named.sorted() { verdicts[host] = verdict(on: host, &pass) }
+    for wildcard in wildcards {
+      verdicts[wildcard] = verdict(onWildcard: wildcard, above: verdicts, pass)
+    }
+    let hosts = verdicts.filter { host, verdict in
+      verdict == .safe || verdict == .unknown && HostName.covers(present.hosts, host)
+    }
+    let check = wishes.wanted.isEmpty ? [] : [RedirectRoutes.check(remembering: proxied)]
+    return check + [present.redirect(hosts.keys.sorted(), &pass)]
+  }
+
+  private func hosts(below wildcard: String) -> Set<String> {
+    let known = evidence?.hosts(below: wildcard) ?? present.hosts.union(present.proxied)
+    return known.union(wishes.refused).filter {
+      $0 != wildcard && HostName.wildcard(above: $0) == wildcard
+    }
+  }
+
+  private mutating func verdict(on host: String, _ pass: inout ControllerPass) -> Verdict {
+    let routing = verdictOfRoutes(on: host, pass)
+    guard routing != .harmful else { return .harmful }
+    let answer = meetsProxy(at: host, &pass)
+    guard answer ?? present.proxied.contains(host) else {
+      return answer == nil ? .unknown : routing
+    }
+    proxied.append(host)
+    note(
+      "a proxy answers for that name, and may pass HTTPS requests to port 80", on: host,
+      cure: "let that proxy redirect", pass)
+    return .harmful
+  }
+
+  /// A rule for a wildcard would also redirect the hosts below it that must not be.
+  private mutating func verdict(
+    onWildcard wildcard: String, above verdicts: [String: Verdict], _ pass: ControllerPass
+  ) -> Verdict {
+    let own = verdictOfRoutes(on: wildcard, pass)
+    let below = hosts(below: wildcard).sorted()
+    if own == .safe, let host = below.first(where: { verdicts[$0] == .harmful }) {
+      note("\(host) below it is not redirected", on: wildcard, cure: Self.ownRedirect, pass)
+    }
+    return below.compactMap { verdicts[$0] }.reduce(own, max)
+  }
+
+  private mutating func verdictOfRoutes(on host: String, _ pass: ControllerPass) -> Verdict {
+    guard !wishes.refused.contains(host) else { return .harmful }
+    guard let evidence else { return .unknown }
+    guard let lost = evidence.lostRoute(on: host) else {
+      return evidence.hasHTTPS(host) ? .safe : .unknown
+    }
+    // A site without any route by HTTPS is served as it is meant.
+    if evidence.hasHTTPS(host) {
+      note("only HTTP has the route \(lost.rule)", on: host, cure: Self.ownRedirect, pass)
+    }
+    return .harmful
+  }
+
+  /// Returns nil until the first request has ended. If nobody answers, the last verdict stays.
+  private func meetsProxy(at host: String, _ pass: inout ControllerPass) -> Bool? {
+    guard canCheck else { return nil }
+    let earlier = present.proxied.contains(host)
     let reply = pass.ask(
-      "look for a proxy in front of \(host)", .ingress(.findRedirectLoop(host: host)),
-      every: .seconds(120))
+      "look for a proxy in front of \(host)", .ingress(.findProxy(host: host)),
+      every: .seconds(earlier ? 30 : 120))
     guard let reply else { return nil }
-    guard case .redirectLoop(let isLoop?) = reply.result else { return earlier }
-    return isLoop
+    guard case .isProxied(let isProxied?) = reply.result else { return earlier }
+    return isProxied
   }
 
-  private static func problem(of ingress: Ingress, on host: String, _ pass: ControllerPass)
-    -> IngressProblem
-  {
-    IngressProblem(
-      of: ingress,
-      "has no redirect to HTTPS for \(host): a proxy passes its HTTPS requests to port 80",
-      fix: "let that proxy redirect, and then: \(pass.command("annotate", ingress)) "
-        + "--overwrite muster/redirect=false")
-  }
+  private static let ownRedirect = "redirect its other routes with the middleware https@file"
 
-  private static func trustsProxy(_ setup: KubernetesSetup) -> Bool {
-    let flags = TraefikPod.chosenFlags(in: setup)
-    let prefix = "entrypoints.web.forwardedheaders."
-    return flags.keys.contains { $0.hasPrefix(prefix + "trustedips") }
-      || flags[prefix + "insecure"].flatMap { TypedValue.truth($0.value) } == true
-  }
-
-  private static func route(_ name: String, hosts: [String], _ path: Ingress.Path, _ priority: Int)
-    -> Ingress
-  {
-    var ingress = OwnRoutes.route(
-      name, for: CertificateController.purpose, hosts: hosts, path, priority: priority)
-    ingress[router: "entrypoints"] = "web"
-    ingress[router: "middlewares"] = "https@file"
-    return ingress
-  }
-
-  /// Traefik removes that header unless it trusts the sender.
-  private static func file(for hosts: [String]) -> String {
-    let names = hosts.map { "Host(`\($0)`)" }.joined(separator: " || ")
-    return """
-      http:
-        routers:
-          muster-redirect:
-            entryPoints: [web]
-            rule: '(\(names)) && !HeaderRegexp(`X-Forwarded-Proto`, `(?i)^(https|wss)$`)'
-            ruleSyntax: default
-            priority: \(OwnRoutes.highPriority)
-            middlewares: [https]
-            service: noop@internal
-
-      """
+  private mutating func note(
+    _ reason: String, on host: String, cure: String, _ pass: ControllerPass
+  ) {
+    guard let ingress = owners[host] ?? owners[HostName.wildcard(above: host)] else { return }
+    let refusal =
+      owners[host] == nil
+      ? "name \(host) in an Ingress without a path, with the annotation muster/redirect=false"
+      : "\(pass.command("annotate", ingress)) --overwrite muster/redirect=false"
+    problems.append(
+      IngressProblem(
+        of: ingress, "has no redirect to HTTPS for \(host): \(reason)",
+        fix: "\(cure), and then: \(refusal)"))
   }
 }

@@ -7,11 +7,12 @@ import PlainText
 struct IngressCheck {
   let ingress: Ingress
   let providers: IngressProviders
+  let flags: TraefikFlags
 
   private var namespace: String { ingress.metadata.namespace }
 
   private func unserved(_ reason: String, fix: String) -> IngressProblem {
-    IngressProblem(of: ingress, "is not served: \(reason)", fix: fix)
+    IngressProblem(of: ingress, "is not served: \(reason)", fix: fix, isDropped: true)
   }
 
   func changeOfClass(to name: String, _ pass: ControllerPass) -> String {
@@ -40,6 +41,13 @@ struct IngressCheck {
       fix: "if that controller is gone: \(pass.kubectl) delete ingressclass nginx")
   }
 
+  func lackOfClass(_ provider: IngressProvider, _ pass: ControllerPass) -> IngressProblem? {
+    guard provider == .standard, ingress.hasUnreadClass else { return nil }
+    return unserved(
+      "Traefik takes the class \(quoted(ingress.className)) only from ingressClassName",
+      fix: changeOfClass(to: ingress.className, pass))
+  }
+
   /// Returns why a path leads to no pods. The provider for nginx makes a route for it all the same.
   func lackOfBackend(_ provider: IngressProvider, _ pass: inout ControllerPass)
     -> IngressProblem?
@@ -54,7 +62,8 @@ struct IngressCheck {
     let faults = backends.compactMap { fault(of: $0, provider, services, pass) }
     guard let first = faults.first else { return nil }
     let effect = faults.count < backends.count ? "is served only in part" : "is not served"
-    return IngressProblem(of: ingress, "\(effect): \(first.reason)", fix: first.fix)
+    return IngressProblem(
+      of: ingress, "\(effect): \(first.reason)", fix: first.fix, isDropped: provider == .standard)
   }
 
   private func fault(
@@ -68,9 +77,10 @@ struct IngressCheck {
     }
     let flag =
       provider == .nginx
-      ? ("providers.kubernetesingressnginx.disablesvcexternalname", false)
+      ? (TraefikFlags.nginx + "disablesvcexternalname", false)
       : ("providers.kubernetesingress.allowexternalnameservices", true)
-    if service.spec.type == "ExternalName", let fix = commandToSet(flag.0, flag.1, pass) {
+    if service.spec.type == "ExternalName", flags.isOn(flag.0) != flag.1 {
+      let fix = "muster set \(SettingKey.traefik)\(flag.0)=\(flag.1)"
       return ("\(target.name) is an ExternalName Service", "if you trust all namespaces: \(fix)")
     }
     let hasPort = service.spec.ports.contains {
@@ -80,7 +90,7 @@ struct IngressCheck {
     return ("the Service \(target.name) lacks the port that it names", edit)
   }
 
-  func problem(with omission: NginxRules.Omission, _ pass: ControllerPass) -> IngressProblem {
+  func problem(with omission: NginxOmission, _ pass: ControllerPass) -> IngressProblem {
     switch omission {
     case .snippet(let annotation):
       return unserved(
@@ -90,7 +100,7 @@ struct IngressCheck {
     case .pathType(let rule, let index):
       let path = ingress.spec.rules[rule].paths[index]
       let field = "/spec/rules/\(rule)/http/paths/\(index)/pathType"
-      let patch = #"[{"op":"replace","path":"\#(field)","value":"\#(IngressPath.freeType)"}]"#
+      let patch = #"[{"op":"replace","path":"\#(field)","value":"\#(Ingress.freeType)"}]"#
       return unserved(
         "its path \(quoted(path.path)) is a pattern, and has the type \(path.pathType)",
         fix: "\(pass.command("patch", ingress)) --type json -p '\(patch)'")
@@ -98,48 +108,41 @@ struct IngressCheck {
   }
 
   /// Returns what works on other clusters, and what a provider passes over in silence.
-  func ignoredField(of provider: IngressProvider, _ pass: ControllerPass)
-    -> IngressProblem?
-  {
-    if provider == .standard { return ignoredByStandard(pass) }
-    guard ingress.isOn(nginx: "enable-modsecurity") else { return nil }
-    return IngressProblem(
-      of: ingress, "is served without ModSecurity, which Traefik lacks",
-      fix: "\(pass.command("annotate", ingress)) \(Ingress.nginxPrefix)enable-modsecurity-")
-  }
-
-  /// Returns nil if Traefik's flag has that value already.
-  private func commandToSet(_ flag: String, _ value: Bool, _ pass: ControllerPass) -> String? {
-    let chosen = TraefikPod.chosenFlags(in: pass.cluster.setup)[flag]?.value
-    return chosen.flatMap(TypedValue.truth) == value
-      ? nil : "muster set \(SettingKey.traefik)\(flag)=\(value)"
-  }
-
-  private func ignoredByStandard(_ pass: ControllerPass) -> IngressProblem? {
+  func ignoredFields(of provider: IngressProvider, _ pass: ControllerPass) -> IngressProblem? {
     func ignored(_ field: String, fix: String) -> IngressProblem {
       IngressProblem(of: ingress, "is served without its \(field)", fix: fix)
     }
+    let keys = IgnoredAnnotations.of(ingress, with: provider)
+    if !keys.isEmpty {
+      let names =
+        keys.prefix(1) + keys.dropFirst().map { String($0.trimmingPrefix(Ingress.nginxPrefix)) }
+      return ignored(
+        "annotation\(keys.count > 1 ? "s" : "") \(joinedList(Array(names), "and"))",
+        fix: cure(forIgnored: keys, of: provider, pass))
+    }
+    guard provider == .standard else { return nil }
     let edit = pass.command("edit", ingress)
-    let hasResolver = TraefikPod.chosenFlags(in: pass.cluster.setup).keys.contains {
-      $0.hasPrefix("certificatesresolvers.")
-    }
-    let routing = ["rewrite-target", "use-regex", "backend-protocol", "ssl-passthrough"]
-    if let name = routing.first(where: { ![nil, "false", "HTTP"].contains(ingress[nginx: $0]) }) {
-      let annotation = Ingress.nginxPrefix + name
-      // The guard refuses the class nginx for an Ingress with middlewares.
-      let fix =
-        IngressProtection.ignoredAnnotation(of: ingress, by: .nginx) == nil
-        ? changeOfClass(to: IngressProviders.nginxClass, pass)
-        : "do that with Traefik's own means, such as a middleware, and remove it: "
-          + "\(pass.command("annotate", ingress)) \(annotation)-"
-      return ignored("annotation \(annotation)", fix: fix)
-    }
-    if ingress[router: "tls.certresolver"] != nil, !hasResolver,
+    if ingress[router: "tls.certresolver"] != nil,
+      !flags.hasAny(beginningWith: "certificatesresolvers."),
       ingress.spec.tls.allSatisfy(\.secretName.isEmpty)
     {
       return ignored("certresolver", fix: "set acme.email, and give its tls a secretName: \(edit)")
     }
     guard ingress.spec.defaultBackend != nil, !ingress.spec.rules.isEmpty else { return nil }
     return ignored("defaultBackend", fix: "replace that by a path /: \(edit)")
+  }
+
+  /// The class `nginx` helps if it ignores less, and nothing that works now.
+  private func cure(forIgnored keys: [String], of provider: IngressProvider, _ pass: ControllerPass)
+    -> String
+  {
+    let remaining = Set(IgnoredAnnotations.of(ingress, with: .nginx))
+    if provider == .standard, remaining.isStrictSubset(of: keys) {
+      return changeOfClass(to: IngressProviders.nginxClass, pass)
+    }
+    // More would make the advice too long. The next notice has the others.
+    let removals = keys.prefix(5).map { $0 + "-" }.joined(separator: " ")
+    return "do without that, or use what its class follows. Then: "
+      + "\(pass.command("annotate", ingress)) \(removals)"
   }
 }

@@ -22,40 +22,32 @@ enum IngressGuard {
   }
 
   /// Returns a list in the language of admission policies.
-  private static func list(_ texts: [String]) -> String {
+  static func list(_ texts: [String]) -> String {
     "[\(texts.map { "'\($0)'" }.joined(separator: ", "))]"
   }
 
-  /// Returns a condition that holds if the Ingress has one of some annotations.
-  private static func hasAny(of keys: [String]) -> String {
-    "\(list(keys)).exists(key, key in variables.given && variables.given[key] != '')"
+  /// Returns a condition that holds if the Ingress has one of some protections.
+  static func hasAny(of keys: [String]) -> String {
+    "\(list(keys)).exists(key, \(restricts("variables.given")))"
   }
 
-  /// No denial can stand in for a pattern that Traefik cannot compile.
-  private static func patternValidation(for classes: [String]) -> JSONValue {
-    let protections = IngressProtection.ofNginx + IngressProtection.snippets
-    let isProtected = "variables.kind in \(list(classes)) && \(hasAny(of: protections))"
-    let lookarounds = list(IngressProtection.lookarounds)
-    let hasLookaround =
-      "object.spec.?rules.orValue([]).exists(rule, rule.?http.?paths.orValue([]).exists(path, "
-      + "\(lookarounds).exists(text, path.?path.orValue('').contains(text))))"
-    let isUnchanged = "oldObject != null && oldObject.spec == object.spec"
-    return [
-      "expression": "!(\(isProtected) && \(hasLookaround)) || \(isUnchanged)",
-      "message": .string(
-        "Traefik drops a path with a lookahead or lookbehind, so another rule would get its "
-          + "requests without this protection. Protect the whole prefix, and give the exception "
-          + "an Ingress of its own"),
-    ]
+  /// Returns a condition that holds if the annotation `key` in a map keeps somebody out.
+  private static func restricts(_ map: String) -> String {
+    let everybody = IngressProtection.everybody.replacing(".", with: "[.]")
+    return
+      "key in \(map) && \(map)[key] != '' && !(key in \(list(IngressProtection.allowLists)) && "
+      + "\(map)[key].matches('(^|,) *\(everybody) *(,|$)'))"
   }
 
   /// Has the API server refuse such an Ingress, so that it is not served even for a moment.
   static func keepPolicy(
-    _ objects: AddOnObjects, _ providers: IngressProviders, _ pass: inout ControllerPass
+    _ objects: AddOnObjects, _ providers: IngressProviders, adding validations: [JSONValue],
+    _ pass: inout ControllerPass
   ) {
-    let nginx = providers.hasNginxRival ? [] : [IngressProviders.nginxClass]
+    let nginx = providers.nginxClasses
     let variables: KeyValuePairs = [
       "given": "object.metadata.?annotations.orValue({})",
+      "earlier": "oldObject.metadata.?annotations.orValue({})",
       "kind":
         "object.spec.?ingressClassName.orValue("
         + "variables.given[?'\(Ingress.classAnnotation)'].orValue(''))",
@@ -64,12 +56,12 @@ enum IngressGuard {
         + "\(list(IngressProtection.ignored(by: .standard))) : "
         + "variables.kind in \(list(nginx)) ? \(list(IngressProtection.ignored(by: .nginx))) : []",
       "ignored":
-        "variables.suspects.filter(key, key in variables.given && variables.given[key] != '')",
+        "variables.suspects.filter(key, \(restricts("variables.given")))",
     ]
     // One that exists already can still lose a finalizer, or one such annotation after another.
     let isNoWorse =
       "oldObject != null && oldObject.spec == object.spec && variables.ignored.all(key, "
-      + "key in oldObject.metadata.?annotations.orValue({}))"
+      + "\(restricts("variables.earlier")))"
     let ofNginx = IngressProtection.ofNginx
     let ofTraefik = IngressProtection.ofTraefik
     let message =
@@ -83,16 +75,14 @@ enum IngressGuard {
       "apiGroups": ["networking.k8s.io"], "apiVersions": ["v1"],
       "operations": ["CREATE", "UPDATE"], "resources": ["ingresses"],
     ]
+    let refusal: JSONValue = [
+      "expression": "size(variables.ignored) == 0 || \(isNoWorse)",
+      "messageExpression": .string(message),
+    ]
     let spec: JSONValue = [
       "matchConstraints": ["resourceRules": [rule]],
       "variables": .array(variables.map { ["name": .string($0), "expression": .string($1)] }),
-      "validations": [
-        [
-          "expression": "size(variables.ignored) == 0 || \(isNoWorse)",
-          "messageExpression": .string(message),
-        ],
-        patternValidation(for: nginx),
-      ],
+      "validations": .array([refusal] + validations),
     ]
     objects.keep(Kinds.AdmissionPolicy.self, named: policyName, ["spec": spec], &pass)
     objects.keep(

@@ -11,11 +11,24 @@ struct IngressProblem {
   /// Follows the name of the Ingress, like `is not served: ...`.
   var text: String
   var fix: String
+  /// Whether Traefik has no working route for one of its paths.
+  let isDropped: Bool
+  var failsHealth = false
+  /// False if another problem names its cause in `status`.
+  private(set) var hasAlert = true
 
-  init(of ingress: Ingress, _ text: String, fix: String) {
+  init(of ingress: Ingress, _ text: String, fix: String, isDropped: Bool = false) {
     self.ingress = ingress
     self.text = escapedForDisplay(text, upTo: 700)
     self.fix = escapedForDisplay(fix, upTo: 600)
+    self.isDropped = isDropped
+  }
+
+  /// The same problem for the Ingress's owner alone.
+  var withoutAlert: IngressProblem {
+    var problem = self
+    problem.hasAlert = false
+    return problem
   }
 }
 
@@ -27,29 +40,46 @@ struct IngressNotices {
   private static let alertLimit = 3
   private static let eventLimit = 20
 
-  let condition: String
+  let condition: ConditionID
   /// The reason of the Events.
   let reason: String
   var firstSeen: [String: Instant] = [:]
 
   mutating func report(_ problems: [IngressProblem], _ pass: inout ControllerPass) {
     let earlier = exchange(&firstSeen, with: [:])
-    var counts: [String: Int] = [:]
-    for problem in problems {
+    var lasting: [String: [IngressProblem]] = [:]
+    // No other problem may push one that fails `health` out of `status`.
+    for problem in problems.filter(\.failsHealth) + problems.filter({ !$0.failsHealth }) {
       let name = problem.ingress.fullName
       let since = earlier[name] ?? pass.now
       firstSeen[name] = since
       guard pass.hasPassed(since + Self.gracePeriod) else { continue }
-      let count = counts[problem.ingress.metadata.namespace, default: 0]
-      counts[problem.ingress.metadata.namespace] = count + 1
-      if count < Self.alertLimit {
-        pass.alerts.append(
-          Alert(
-            ConditionID(condition, kind: Alert.ingress), of: name,
-            text: "the Ingress \(name) \(problem.text)", fix: problem.fix))
-      }
-      if count < Self.eventLimit { keepEvent(about: problem, &pass) }
+      lasting[problem.ingress.metadata.namespace, default: []].append(problem)
     }
+    for (namespace, problems) in lasting.sorted(by: { $0.key < $1.key }) {
+      pass.alerts += alerts(about: problems.filter(\.hasAlert), in: namespace, pass)
+      for problem in problems.prefix(Self.eventLimit) { keepEvent(about: problem, &pass) }
+    }
+  }
+
+  private func alerts(
+    about problems: [IngressProblem], in namespace: String, _ pass: ControllerPass
+  )
+    -> [Alert]
+  {
+    let shown = problems.prefix(Self.alertLimit).map {
+      Alert(
+        $0.failsHealth ? IngressRouteController.protectionCondition : condition,
+        of: $0.ingress.fullName, text: "the Ingress \($0.ingress.fullName) \($0.text)", fix: $0.fix)
+    }
+    let rest = problems.dropFirst(Self.alertLimit)
+    guard !rest.isEmpty else { return shown }
+    let names = shortList(Set(rest.map(\.ingress.fullName)).sorted())
+    let count = rest.count == 1 ? "1 more problem concerns" : "\(rest.count) more problems concern"
+    let remainder = Alert(
+      condition, of: namespace, text: "\(count) the Ingresses of \(namespace): \(names)",
+      fix: "\(pass.kubectl) -n \(namespace) get events --field-selector reason=\(reason)")
+    return shown + [remainder]
   }
 
   /// Kubernetes deletes an Event after an hour, and this makes it again.

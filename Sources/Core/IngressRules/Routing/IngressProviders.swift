@@ -29,10 +29,12 @@ struct IngressProviders {
   let isCurrent: Bool
   /// True while a server of release 0.5.0 may lead, which would do the same.
   let hasFifthRelease: Bool
+  /// Whether `ingress.ranks` is on, or an earlier server may lead, which would turn the ranks on.
+  let hasRanks: Bool
   private let isOn: Bool
   let classes: ObjectList<Manifest<Kinds.IngressClass>>
   private var definitions = ObjectList<CustomResourceDefinition>()
-  private(set) var hasNginxRival = false
+  private var hasNginxRival = false
   /// The class `nginx` comes with the first Ingress that names it, and then stays. Until then,
   /// ingress-nginx can be installed as on any cluster.
   private(set) var hasNginx = false
@@ -43,6 +45,9 @@ struct IngressProviders {
     hasFifthRelease = pass.cluster.nodes.contains {
       $0.isActive && $0.isControlPlane && $0.record.reported.precedes("0.6.0")
     }
+    hasRanks =
+      pass.cluster.setup[\.ingressRanks]
+      || SettingTable.rows.ingressRanks.definition.obstacle(in: pass.cluster) != nil
     isOn = isWanted
     guard let classes = pass.list(Manifest<Kinds.IngressClass>.all) else { return nil }
     self.classes = classes
@@ -63,6 +68,12 @@ struct IngressProviders {
 
   /// Whether Traefik's pods have the API that muster asks.
   var hasAPI: Bool { isOn && isCurrent && !hasFifthRelease }
+
+  /// Whether a protection that Traefik drops fails `health`. An older cluster keeps its verdict.
+  var judgesProtection: Bool { !hasRanks }
+
+  /// The classes that the provider for nginx serves, or would serve.
+  var nginxClasses: [String] { hasNginxRival ? [] : [Self.nginxClass] }
 
   func has(_ definition: String) -> Bool { definitions[definition]?.metadata.isEnding == false }
 

@@ -12,6 +12,8 @@ enum OwnRoutes {
   /// Above the length of any rule, which is Traefik's default.
   static let highPriority = 1_000_000_000
   static let purposes = [IngressRouteController.purpose, CertificateController.purpose]
+  /// Answers every request with 403.
+  static let denyMiddleware = "deny@file"
   private static let emptyService = "muster-no-backend"
   /// For a route whose middleware answers every request.
   static let noBackend = Ingress.Backend(service: emptyService, port: 80)
@@ -54,14 +56,18 @@ enum OwnRoutes {
     return ingress
   }
 
-  /// Makes these the only Ingresses of a purpose.
-  static func keep(
+  /// Creates or updates some Ingresses of a purpose.
+  /// - Returns: those that are still to be created, except those at which that has failed.
+  @discardableResult
+  static func write(
     _ wanted: [Ingress], for purpose: String, among all: ObjectList<Ingress>,
     _ pass: inout ControllerPass
-  ) {
+  ) -> [Ingress] {
+    var pending: [Ingress] = []
     for new in wanted {
       guard let old = all[new.fullName] else {
-        pass.change("create the Ingress \(new.fullName)", .write(.create, new))
+        let failure = pass.change("create the Ingress \(new.fullName)", .write(.create, new))
+        if failure == nil { pending.append(new) }
         continue
       }
       guard old.metadata.isManaged(for: purpose), !old.metadata.isEnding else { continue }
@@ -73,6 +79,14 @@ enum OwnRoutes {
         ingress.spec = new.spec
       }
     }
+    return pending
+  }
+
+  /// Deletes the other Ingresses of a purpose.
+  static func delete(
+    allBut wanted: [Ingress], for purpose: String, among all: ObjectList<Ingress>,
+    _ pass: inout ControllerPass
+  ) {
     let names = Set(wanted.map(\.fullName))
     for old in all
     where old.metadata.isManaged(for: purpose) && !names.contains(old.fullName)

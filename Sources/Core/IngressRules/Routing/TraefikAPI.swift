@@ -23,7 +23,7 @@ package struct TraefikAPI {
       IngressController.objectName, in: AddOnObjects.namespace)
     guard let account = pass.list(query)?.first(where: { _ in true }) else { return nil }
     key = account.metadata.uid
-    chosen = TraefikPod.chosenFlags(in: pass.cluster.setup)
+    chosen = TraefikFlags(in: pass.cluster.setup).all
       .filter { $0.key == "api" || $0.key.hasPrefix("api.") }.mapValues(\.value)
   }
 

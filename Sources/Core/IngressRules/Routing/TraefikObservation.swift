@@ -9,6 +9,9 @@ import TraefikReports
 
 /// What a running Traefik says about its routes, and since when that can be believed.
 struct TraefikObservation {
+  /// Why Traefik cannot be asked, and the cure.
+  typealias Silence = (reason: String, fix: String)
+
   /// Traefik applies changes two seconds apart.
   private static let settling = Duration.seconds(4)
   /// For so long after a change, muster asks often.
@@ -18,16 +21,21 @@ struct TraefikObservation {
   /// The pods among which a node chooses.
   private static let podLimit = 7
 
-  /// By the full names of their Ingresses. They outlast the pod that has listed them.
+  /// All routes; nil until Traefik has answered. They outlast the pod that has listed them.
+  private(set) var latest: [TraefikRoute]?
+  /// Those of Ingresses, by their full names.
   private(set) var routes: [String: [TraefikRoute]] = [:]
   /// The dropped routes of IngressRoutes and Gateways that two readings in a row have shown.
   private(set) var otherDropped: [TraefikRoute] = []
-  /// The routes of IngressRoutes and Gateways that serve HTTPS.
-  private(set) var otherSecure: [TraefikRoute] = []
+  /// The IngressRoutes whose last change came before the reading.
+  private(set) var settledIngressRoutes: [Manifest<Kinds.IngressRoute>] = []
+  /// Nil unless Traefik has given no answer for long.
+  private(set) var failure: Silence?
   private var lastDropped: Set<String> = []
   private var reading: (pod: String, time: Instant)?
   private var pods: [NodeID: String] = [:]
   private var podsChanged = Instant.zero
+  /// By the UIDs of the objects that make routes.
   private var versions: [String: (version: String, since: Instant)] = [:]
   private var lastChange = Instant.zero
   private var failingSince: Instant?
@@ -41,14 +49,14 @@ struct TraefikObservation {
 
   /// Returns the routes of an Ingress; nil until Traefik was asked after its last change.
   func settledRoutes(of ingress: Ingress) -> [TraefikRoute]? {
-    wasRead(Self.settling, after: ingress) ? routes[ingress.fullName] ?? [] : nil
+    wasRead(Self.settling, after: ingress.metadata) ? routes[ingress.fullName] ?? [] : nil
   }
 
   /// Returns whether even a busy Traefik has had the time to read an Ingress.
-  func isLongSettled(_ ingress: Ingress) -> Bool { wasRead(Self.unrest, after: ingress) }
+  func isLongSettled(_ ingress: Ingress) -> Bool { wasRead(Self.unrest, after: ingress.metadata) }
 
-  private func wasRead(_ delay: Duration, after ingress: Ingress) -> Bool {
-    guard let reading, let changed = versions[ingress.fullName]?.since else { return false }
+  private func wasRead(_ delay: Duration, after object: ObjectMetadata) -> Bool {
+    guard let reading, let changed = versions[object.uid]?.since else { return false }
     return reading.time >= max(changed, podsChanged) + delay
   }
 
@@ -59,8 +67,20 @@ struct TraefikObservation {
     guard providers.hasAPI, let api = TraefikAPI(&pass),
       let running = AddOnPods(of: IngressController.objectName, isWritten: true, &pass)
     else { return self = TraefikObservation() }
-    noteChanges(of: all, pods: Self.choice(among: running.ready, pass.cluster), at: pass.now)
-    guard !pods.isEmpty else { return otherDropped = [] }
+    let others = providers.hasMiddlewares ? pass.list(Manifest<Kinds.IngressRoute>.all) : nil
+    let ofGateways = providers.hasGateways ? pass.list(Manifest<Kinds.HTTPRoute>.all) : nil
+    let objects: [ObjectMetadata] =
+      all.unsorted.map(\.metadata) + (others?.map(\.metadata) ?? [])
+      + (ofGateways?.map(\.metadata) ?? [])
+    noteChanges(of: objects, pods: Self.choice(among: running.ready, pass.cluster), at: pass.now)
+    failure = nil
+    if pods.isEmpty { otherDropped = [] } else { read(api, among: running, &pass) }
+    settledIngressRoutes = others?.filter { wasRead(Self.settling, after: $0.metadata) } ?? []
+  }
+
+  private mutating func read(
+    _ api: TraefikAPI, among running: AddOnPods, _ pass: inout ControllerPass
+  ) {
     let reply = pass.ask(
       "ask Traefik for its routes", .ingress(.listRoutes(ofOneOf: pods, path: api.routesPath)),
       every: interval(at: pass.now))
@@ -72,8 +92,8 @@ struct TraefikObservation {
       reading = (pod, reply.time)
     case .routes(_, let name):
       let pod = running.ready.first { $0.metadata.name == name }
-      noteFailure(Self.alert(aboutUnknownAnswerOf: pod, pass.cluster.setup), &pass)
-    case .noAnswer(let reason): noteFailure(Self.alert(aboutSilence: reason, api), &pass)
+      noteFailure(Self.unknownAnswer(of: pod, pass.cluster.setup), &pass)
+    case .noAnswer(let reason): noteFailure(Self.silence(because: reason, api), &pass)
     default: break
     }
   }
@@ -106,7 +126,7 @@ struct TraefikObservation {
   }
 
   private mutating func noteChanges(
-    of all: ObjectList<Ingress>, pods current: [NodeID: String], at now: Instant
+    of objects: [ObjectMetadata], pods current: [NodeID: String], at now: Instant
   ) {
     if current != pods {
       pods = current
@@ -114,18 +134,18 @@ struct TraefikObservation {
       lastChange = now
     }
     var earlier = exchange(&versions, with: [:])
-    for ingress in all.unsorted {
-      let version = ingress.metadata.resourceVersion
-      let known = earlier.removeValue(forKey: ingress.fullName)
+    for object in objects {
+      let version = object.resourceVersion
+      let known = earlier.removeValue(forKey: object.uid)
       if known?.version != version { lastChange = now }
-      versions[ingress.fullName] = known?.version == version ? known : (version, now)
+      versions[object.uid] = known?.version == version ? known : (version, now)
     }
     if !earlier.isEmpty { lastChange = now }
   }
 
   private mutating func take(_ list: [TraefikRoute]) {
     routes = Dictionary(grouping: list.filter { $0.ingress != nil }) { $0.ingress ?? "" }
-    otherSecure = list.filter { $0.ingress == nil && $0.entryPoints.contains("websecure") }
+    latest = list
     var rules: Set<String> = []
     // Traefik lists a route once for each entry point.
     let dropped = list.filter {
@@ -135,42 +155,35 @@ struct TraefikObservation {
     lastDropped = rules
   }
 
-  private mutating func noteFailure(_ alert: Alert, _ pass: inout ControllerPass) {
+  private mutating func noteFailure(_ silence: Silence, _ pass: inout ControllerPass) {
     let since = failingSince ?? pass.now
     failingSince = since
     guard pass.hasPassed(since + Self.gracePeriod) else { return }
     reading = nil
     otherDropped = []
-    pass.alerts.append(alert)
+    failure = silence
   }
 
-  private static func alert(aboutSilence reason: String, _ api: TraefikAPI) -> Alert {
+  private static func silence(because reason: String, _ api: TraefikAPI) -> Silence {
     let fix =
       api.isTurnedOff
       ? "muster unset \(SettingKey.traefik)api"
       : "the servers must reach port \(TraefikAPI.port) of its pods. Look for a NetworkPolicy "
         + "in \(AddOnObjects.namespace), and run: muster doctor"
-    return alert(reason, fix: fix)
+    return (reason, fix)
   }
 
   /// A ready pod serves muster's own Ingress. So a list without it has a form that muster cannot
   /// read.
-  private static func alert(
-    aboutUnknownAnswerOf pod: Manifest<Kinds.Pod>?, _ setup: KubernetesSetup
-  ) -> Alert {
+  private static func unknownAnswer(
+    of pod: Manifest<Kinds.Pod>?, _ setup: KubernetesSetup
+  ) -> Silence {
     let image = pod?.body["spec"]["containers"].elements.first?["image"].text ?? "its pod"
     let pin = Pin.traefik
     let fix =
       pin.chosen(in: setup) != nil
       ? "muster unset \(pin.key)"
       : "upgrade muster, or run: muster set \(pin.key)=\(TraefikRoute.newestTestedVersion)"
-    return alert("\(image) answers in a form that muster does not know", fix: fix)
-  }
-
-  private static func alert(_ reason: String, fix: String) -> Alert {
-    Alert(
-      ConditionID(IngressRouteController.condition, kind: Alert.ingress),
-      text: "muster cannot ask Traefik which Ingresses it serves: "
-        + escapedForDisplay(reason, upTo: 200), fix: fix)
+    return ("\(image) answers in a form that muster does not know", fix)
   }
 }

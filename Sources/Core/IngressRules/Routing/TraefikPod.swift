@@ -1,5 +1,6 @@
 import AddOnControllers
 import Basics
+import ControllerKit
 import KubernetesObjects
 package import Membership
 import PlainText
@@ -17,6 +18,10 @@ package struct TraefikPod {
     "muster-tmp": "/tmp", "muster-plugins": "/plugins-storage",
   ]
 
+  /// Without it, the path /a also gets the requests for /about. It lengthens the rules of
+  /// Ingresses, and so changes the order of all routes.
+  private static let strictPrefixFlag = "providers.kubernetesingress.strictprefixmatching"
+
   /// The flags of release 0.4.0, in its order.
   private static let firstFlags: KeyValuePairs = [
     "entrypoints.web.address": ":8000", "entrypoints.web.asdefault": "true",
@@ -26,8 +31,7 @@ package struct TraefikPod {
     "entrypoints.web.transport.lifecycle.requestacceptgracetimeout": "5s",
     "entrypoints.websecure.transport.lifecycle.requestacceptgracetimeout": "5s",
     "entrypoints.ping.address": ":8080", "ping.entrypoint": "ping",
-    // Without this, the path /a would also get the requests for /about.
-    "providers.kubernetesingress.strictprefixmatching": "true",
+    strictPrefixFlag: "true",
     "providers.kubernetesingress.ingressendpoint.publishedservice": service,
     "global.checknewversion": "false", "global.sendanonymoususage": "false",
   ]
@@ -75,21 +79,25 @@ package struct TraefikPod {
     return "\(change.key) cannot be set: muster's own routes and probes depend on it"
   }
 
-  /// Returns the operator's flags, by their names in lower case.
-  static func chosenFlags(in setup: KubernetesSetup) -> [String: (name: String, value: String)] {
-    let keys = setup.settings.filter { $0.key.hasPrefix(SettingKey.traefik) }
-    return keys.sorted { ($0.value.index, $0.key) < ($1.value.index, $1.key) }.reduce(into: [:]) {
-      let name = String($1.key.dropFirst(SettingKey.traefik.count))
-      $0[name.lowercased()] = (name, $1.value.value)
-    }
+  /// Returns Traefik's entry points. The operator may have added some, also by an edit.
+  static func entryPoints(_ pass: inout ControllerPass) -> Set<String> {
+    let sets = pass.list(
+      Manifest<Kinds.DaemonSet>.named(IngressController.objectName, in: AddOnObjects.namespace))
+    let pod = sets?.first { _ in true }?.body["spec"]["template"]["spec"] ?? .null
+    let added = pod["containers"].elements.prefix(1).flatMap { $0["args"].elements }
+      .map { $0.text.split(separator: ".") }
+      .filter { $0.count > 2 && $0[0].lowercased() == "--entrypoints" }
+    return Set(Ingress.usualEntryPoints + added.map { String($0[1]) })
   }
 
   private var arguments: [String] {
     var flags = Self.furtherFlags.merging(Self.firstFlags.map { ($0, $1) }) { own, _ in own }
+    let chosen = TraefikFlags(in: cluster.setup).all
+    if !providers.hasRanks { flags[Self.strictPrefixFlag] = nil }
     flags.merge(api?.flags ?? [:]) { own, _ in own }
     if providers.hasNginx {
       for (name, value) in Self.nginxFlags {
-        flags["providers.kubernetesingressnginx.\(name)"] = value
+        flags[TraefikFlags.nginx + name] = value
       }
     }
     if providers.hasMiddlewares { flags["providers.kubernetescrd.allowemptyservices"] = "true" }
@@ -97,7 +105,7 @@ package struct TraefikPod {
       flags["providers.kubernetesgateway.statusaddress.service.name"] = objects.name
       flags["providers.kubernetesgateway.statusaddress.service.namespace"] = AddOnObjects.namespace
     }
-    for (key, flag) in Self.chosenFlags(in: cluster.setup) {
+    for (key, flag) in chosen {
       // Any flag of a provider turns it on, and this one would take another controller's Ingresses.
       guard providers.hasNginx || !key.hasPrefix("providers.kubernetesingressnginx") else {
         continue
@@ -106,7 +114,7 @@ package struct TraefikPod {
       flags[flag.name] = flag.value
     }
     let redirect = "entrypoints.web.http.redirections.entrypoint"
-    if let target = Self.chosenFlags(in: cluster.setup)[redirect + ".to"] {
+    if let target = chosen[redirect + ".to"] {
       // Traefik would send clients to its own port, and would redirect the challenges, too.
       if target.value == "websecure" { flags[target.name] = ":443" }
       flags[redirect + ".priority"] = flags[redirect + ".priority"] ?? "\(OwnRoutes.highPriority)"

@@ -8,6 +8,14 @@ import TraefikReports
 
 /// Turns Traefik's words about a missing or faulty route into a problem with a cure.
 struct TraefikVerdict {
+  /// A dropped route that comes from no Ingress.
+  private struct OtherRoute {
+    let name: String
+    let rule: String
+    let words: String
+    let isProtected: Bool
+  }
+
   /// The provider for nginx leads a route there that it cannot build.
   private static let errorService = "unavailable-service"
   private static let otherLimit = 3
@@ -25,10 +33,11 @@ struct TraefikVerdict {
   /// Returns nil if Traefik serves all paths of an Ingress.
   /// - Parameter cure: one that the Ingress itself shows.
   mutating func problem(
-    of paths: [IngressPath], among routes: [TraefikRoute], cure: String?,
+    of ingress: Ingress, _ provider: IngressProvider, among routes: [TraefikRoute], cure: String?,
     _ pass: inout ControllerPass
   ) -> IngressProblem? {
-    guard let ingress = paths.first?.ingress else { return nil }
+    let paths = ingress.hostPaths(for: provider)
+    guard !paths.isEmpty else { return nil }
     let working = routes.filter { !$0.service.hasPrefix(Self.errorService) }
     let missing = paths.first { path in !working.contains(where: path.isMentioned(by:)) }
     let faulty = routes.first { !$0.isEnabled } ?? routes.first { !$0.errors.isEmpty }
@@ -40,7 +49,7 @@ struct TraefikVerdict {
       guard working.isEmpty, traefik.isLongSettled(ingress) else { return nil }
       return IngressProblem(
         of: ingress, "is not served: Traefik has no route for it",
-        fix: cure ?? "read its errors: \(Self.logCommand(pass))")
+        fix: cure ?? "read its errors: \(Self.logCommand(pass))", isDropped: true)
     }
     let effect =
       if !working.contains(where: \.isEnabled) {
@@ -53,21 +62,90 @@ struct TraefikVerdict {
     let edit = pass.command("edit", ingress)
     return IngressProblem(
       of: ingress, "\(effect). Traefik says: \(words)",
-      fix: cure ?? self.cure(for: words, edit: edit, pass))
+      fix: cure ?? self.cure(for: words, edit: edit, pass),
+      isDropped: faulty?.isEnabled != true || missing != nil)
+  }
+
+  /// Returns nil unless Traefik lists a route of an Ingress without its password or TLS options.
+  mutating func lostProtection(
+    of ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass
+  ) -> IngressProblem? {
+    let routes = traefik.settledRoutes(of: ingress) ?? []
+    let complaints: [String] = routes.flatMap(\.errors)
+    if ingress.hasTLSOptions(with: provider),
+      let error = complaints.first(where: { $0.contains("default TLS options") })
+    {
+      return IngressProblem(
+        of: ingress,
+        "is served without its client certificates or TLS options. Traefik says: \(error)",
+        fix: "give all routes of that host the same TLS options, as in one Ingress")
+    }
+    guard provider == .nginx, ingress[nginx: "auth-type"] != nil,
+      let open = routes.first(where: Self.lacksPassword)
+    else { return nil }
+    let edit = pass.command("edit", ingress)
+    if open.name.contains("default-backend"), ingress.spec.defaultBackend != nil {
+      return IngressProblem(
+        of: ingress, "is served without its password at its defaultBackend",
+        fix: "replace that by a path /: \(edit)")
+    }
+    let words = errors(&pass).ingresses[ingress.fullName].map { ". Traefik says: \($0)" }
+    return IngressProblem(
+      of: ingress, "is served without its password\(words ?? "")",
+      fix: "create its auth-secret, or correct it: \(edit)")
+  }
+
+  /// The provider for nginx names the middlewares that it makes after their purposes.
+  private static func lacksPassword(_ route: TraefikRoute) -> Bool {
+    let purposes = ["-basic-auth@", "-digest-auth@", "-from-to-www-redirect@"]
+    return route.isEnabled && !route.service.hasPrefix(errorService)
+      && !route.middlewares.contains { name in purposes.contains { name.contains($0) } }
   }
 
   /// Names the dropped routes that come from no Ingress.
   mutating func reportOthers(_ pass: inout ControllerPass) {
-    for route in traefik.otherDropped.prefix(Self.otherLimit) {
-      let words = Self.words(about: route, errors(&pass))
+    var dropped = traefik.otherDropped.map {
+      OtherRoute(
+        name: $0.name, rule: $0.rule, words: Self.words(about: $0, errors(&pass)),
+        isProtected: !$0.middlewares.isEmpty || $0.tlsOptions?.isEmpty == false)
+    }
+    dropped += unlistedRoutes(&pass)
+    dropped = dropped.filter(\.isProtected) + dropped.filter { !$0.isProtected }
+    for route in dropped.prefix(Self.otherLimit) {
       let name = escapedForDisplay(route.name, upTo: 200)
       pass.alerts.append(
         Alert(
-          ConditionID(IngressRouteController.condition, kind: Alert.ingress), of: name,
+          route.isProtected && providers.judgesProtection
+            ? IngressRouteController.protectionCondition : IngressRouteController.condition,
+          of: name,
           text: "the route \(escapedForDisplay(route.rule, upTo: 200)) (\(name)) is not served. "
-            + "Traefik says: \(escapedForDisplay(words, upTo: 500))",
+            + "Traefik says: \(escapedForDisplay(route.words, upTo: 500))",
           fix: "correct the IngressRoute or HTTPRoute that has this rule, or what it names"))
     }
+    guard dropped.count > Self.otherLimit else { return }
+    pass.alerts.append(
+      Alert(
+        IngressRouteController.condition, of: "routes",
+        text: "Traefik has dropped \(dropped.count - Self.otherLimit) more of the routes of "
+          + "IngressRoutes and HTTPRoutes", fix: "read its errors: \(Self.logCommand(pass))"))
+  }
+
+  /// Returns the routes of IngressRoutes that the provider has left out, as for a missing Service.
+  private mutating func unlistedRoutes(_ pass: inout ControllerPass) -> [OtherRoute] {
+    let listed = Set(traefik.latest?.filter { $0.ingress == nil }.map(\.rule) ?? [])
+    var unlisted: [OtherRoute] = []
+    for object in traefik.settledIngressRoutes {
+      let spec = object.body["spec"]
+      for route in spec["routes"].elements where !listed.contains(route["match"].text) {
+        // Without an error, it may be for another Traefik.
+        guard let words = errors(&pass).ingresses[object.fullName] else { continue }
+        unlisted.append(
+          OtherRoute(
+            name: object.fullName, rule: route["match"].text, words: words,
+            isProtected: !route["middlewares"].elements.isEmpty || spec["tls"]["options"] != .null))
+      }
+    }
+    return unlisted
   }
 
   private mutating func errors(_ pass: inout ControllerPass) -> TraefikLog {

@@ -54,6 +54,10 @@ package struct SettingTable: Sendable {
     help: "whether an Ingress is refused if its protection would have no effect",
     page: "Tasks/Ingress.md"
   )
+  package let ingressRanks = SettingRow(
+    "ingress.ranks", .onOff, new: "off", older: "on", since: "0.7.0",
+    help: "whether muster puts Ingresses into Kubernetes's order, in place of Traefik's",
+    page: "Reference/IngressRanks.md")
   package let metricsServer = SettingRow(
     "metrics-server", .onOff, older: "off", since: "0.4.0",
     help: "whether kubectl top and autoscalers get figures", page: "Tasks/Charts.md")

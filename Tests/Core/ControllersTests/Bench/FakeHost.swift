@@ -29,6 +29,8 @@ final class FakeHost: ControllerHost {
     var results: [Errand: Result<ErrandResult, Failure>] = [:]
     /// What Traefik lists; nil while it does not answer.
     var routes: [TraefikRoute]?
+    /// Takes the place of that list, for routes that follow the objects.
+    var currentRoutes: (@Sendable () throws -> [TraefikRoute])?
     var traefikLog = TraefikLog()
     /// With which the ingress answers every request.
     var pageStatus: Int?
@@ -124,10 +126,11 @@ final class FakeHost: ControllerHost {
     case .switchOff: .notSwitchedOff(problem: nil)
     case .ingress(.listKeys(let name, _, _)): .keys([name])
     case .ingress(.readCertificate): .validity(nil)
-    case .ingress(.findRedirectLoop): .redirectLoop(false)
+    case .ingress(.findProxy): .isProxied(false)
     case .ingress(.request): .status(state.pageStatus)
     case .ingress(.listRoutes):
-      state.routes.map { .routes($0, pod: "traefik") } ?? .noAnswer("refused")
+      try (state.currentRoutes?() ?? state.routes).map { .routes($0, pod: "traefik") }
+        ?? .noAnswer("refused")
     case .ingress(.readLog): .log(state.traefikLog)
     case .listPorts: .ports(MachinePorts())
     case .probe: .addressIsFree(true)

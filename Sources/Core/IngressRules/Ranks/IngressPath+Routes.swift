@@ -1,26 +1,18 @@
 import KubernetesObjects
-package import TraefikReports
+import TraefikReports
 
 extension IngressPath {
-  /// Returns whether a route of its Ingress has its host and its path.
-  package func isMentioned(by route: TraefikRoute) -> Bool {
-    if path.path.isEmpty { return true }
-    let named = route.arguments(of: "Host")
-    guard host.isEmpty ? named.isEmpty : named.contains(host) else { return false }
-    return route.arguments(of: "Path", "PathPrefix", "PathRegexp").contains {
-      $0.trimmingPrefix("(?i)^").split(separator: "/") == path.path.split(separator: "/")
-    }
-  }
-
   /// Returns it with the priority that Traefik has given it, if that has such a route already.
-  package func withPriority(among routes: [TraefikRoute]) -> IngressPath {
+  func withPriority(among routes: [TraefikRoute]) -> IngressPath {
     guard ownPriority == nil, !path.path.isEmpty else { return self }
     // A route from before the last change has another priority than the path will get.
-    let route = routes.first {
-      $0.isEnabled && isMentioned(by: $0)
+    let own = routes.filter {
+      $0.isEnabled && HostPath(host: host, path: path).isMentioned(by: $0)
         && Self.matcher(of: $0) == shape.matcher
         && Set($0.arguments(of: "Host")) == Set(hosts).subtracting([""])
     }
+    // A canary adds longer rules for some of its requests.
+    let route = own.min { $0.rule.utf8.count < $1.rule.utf8.count }
     var observed = self
     observed.usualPriority = route?.priority ?? usualPriority
     observed.excludedHosts = route?.excludedHosts ?? []

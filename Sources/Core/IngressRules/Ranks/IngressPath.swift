@@ -1,11 +1,11 @@
-package import KubernetesObjects
+import KubernetesObjects
 import Membership
 import PlainText
 
 /// One path of an Ingress on one host, and the requests that Traefik gives to it.
-package struct IngressPath {
+struct IngressPath {
   /// What muster does about the protection of its Ingress.
-  package enum Treatment {
+  enum Treatment {
     case none
     /// Its requests must not reach another rule.
     case guarded
@@ -13,33 +13,31 @@ package struct IngressPath {
     case denied
   }
 
-  package static let freeType = "ImplementationSpecific"
-
-  package let ingress: Ingress
-  package let provider: IngressProvider
-  package let host: String
+  let ingress: Ingress
+  let provider: IngressProvider
+  let host: String
   /// The host and its aliases.
-  package let hosts: [String]
-  package let treatment: Treatment
+  let hosts: [String]
+  let treatment: Treatment
   /// Equal for paths that keep the same strangers out.
-  package let protection: [String: String]
-  package let entryPoints: Set<String>
+  let protection: [String: String]
+  let entryPoints: Set<String>
   /// False if Traefik makes no route of it.
-  package let isRouted: Bool
+  let isRouted: Bool
   /// It is empty for a default backend.
-  package private(set) var path: Ingress.Path
-  package private(set) var shape: PathShape
+  private(set) var path: Ingress.Path
+  private(set) var shape: PathShape
   /// A named host comes before a wildcard, then the longer path, then the exact one, and then the
   /// protected one.
-  package private(set) var rank: [Int] = []
+  private(set) var rank: [Int] = []
   /// The priority that Traefik gives it. It is an estimate until Traefik has listed the route.
-  package var usualPriority = 0
+  var usualPriority = 0
   /// The hosts that Traefik leaves out of this path, although it is for any host.
-  package var excludedHosts: Set<String> = []
+  var excludedHosts: Set<String> = []
   /// Names the path, or the part of it.
-  package private(set) var identity: String
+  private(set) var identity: String
 
-  package init(
+  init(
     _ path: Ingress.Path, on host: String, of ingress: Ingress,
     _ provider: IngressProvider, _ treatment: Treatment, nginx: NginxRules
   ) {
@@ -77,33 +75,28 @@ package struct IngressPath {
     if provider == .nginx {
       return hostHasPatterns || ingress.asksForPatterns ? .nginxPattern : .prefix
     }
-    guard path.pathType == freeType else { return .prefix }
+    guard path.pathType == Ingress.freeType else { return .prefix }
     return ["Path": .exact, "PathRegexp": .pattern][ingress[router: "pathmatcher"] ?? ""] ?? .prefix
   }
 
   /// The priority that its owner has chosen.
-  package var ownPriority: Int? {
-    guard provider == .standard, let number = ingress[router: "priority"].flatMap({ Int($0) }),
-      number != 0
-    else { return nil }
-    return max(min(number, Int.max / 2), Int.min / 2)
-  }
+  var ownPriority: Int? { provider == .standard ? ingress.ownPriority : nil }
 
   /// Whether Kubernetes specifies its order.
-  package var isPlain: Bool { !shape.isPattern || shape.isLiteral && !ingress.asksForPatterns }
+  var isPlain: Bool { !shape.isPattern || shape.isLiteral && !ingress.asksForPatterns }
 
   /// Returns whether Traefik gives it no request for the hosts of another path.
-  package func excludesHosts(of other: IngressPath) -> Bool {
+  func excludesHosts(of other: IngressPath) -> Bool {
     other.hosts.allSatisfy {
       excludedHosts.contains($0) || excludedHosts.contains(HostName.wildcard(above: $0))
     }
   }
 
   /// Returns the part of it that a longer path of a rule for any host would take.
-  package func part(under longer: PathShape) -> IngressPath {
+  func part(under longer: PathShape) -> IngressPath {
     var part = self
     part.path.path = longer.stem
-    part.path.pathType = Self.freeType
+    part.path.pathType = Ingress.freeType
     part.shape = PathShape(longer.stem, longer.matcher == .exact ? .exact : .prefix)
     part.identity += " \(part.shape.matcher) \(part.path.path)"
     return part

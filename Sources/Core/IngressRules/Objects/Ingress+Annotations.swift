@@ -11,6 +11,8 @@ extension Ingress {
   package static let nginxPrefix = "nginx.ingress.kubernetes.io/"
 
   package static let usualEntryPoints = ["web", "websecure"]
+  /// The type of a path whose meaning the provider chooses.
+  static let freeType = "ImplementationSpecific"
 
   /// Where the standard provider serves it.
   package var entryPoints: [String] {
@@ -36,8 +38,26 @@ extension Ingress {
   /// Returns whether an annotation for ingress-nginx is `true`.
   package func isOn(nginx option: String) -> Bool { self[nginx: option]?.lowercased() == "true" }
 
-  /// Whether its paths are regular expressions with the class `nginx`.
-  package var asksForPatterns: Bool {
-    isOn(nginx: "use-regex") || self[nginx: "rewrite-target"]?.isEmpty == false
+  /// The priority that its owner has chosen for the standard provider.
+  var ownPriority: Int? {
+    guard let number = self[router: "priority"].flatMap({ Int($0) }), number != 0 else {
+      return nil
+    }
+    return max(min(number, Int.max / 2), Int.min / 2)
+  }
+
+  /// Whether only the old annotation names its class. The standard provider takes no other name
+  /// than `traefik` from that.
+  var hasUnreadClass: Bool { spec.ingressClassName == nil && !["", "traefik"].contains(className) }
+
+  /// A canary shares the routes of another Ingress, and a passthrough makes a TCP route.
+  var hasOwnNginxRoutes: Bool { !isOn(nginx: "canary") && !isOn(nginx: "ssl-passthrough") }
+
+  /// Returns whether it asks for client certificates, or for other TLS options of its own.
+  func hasTLSOptions(with provider: IngressProvider) -> Bool {
+    provider == .nginx
+      ? self[nginx: "auth-tls-secret"] != nil
+      : entryPoints.contains("websecure")
+        && ![nil, "", "default"].contains(self[router: "tls.options"])
   }
 }

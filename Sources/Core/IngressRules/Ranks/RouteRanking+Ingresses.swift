@@ -19,7 +19,7 @@ extension IngressPath {
   /// How the standard provider has to read its path, unless the type says that.
   private var pathMatcher: String? {
     if shape.isPattern { return "PathRegexp" }
-    return shape.matcher == .exact && path.pathType == Self.freeType ? "Path" : nil
+    return shape.matcher == .exact && path.pathType == Ingress.freeType ? "Path" : nil
   }
 
   fileprivate func copy(priority: Int) -> Ingress {
@@ -42,20 +42,21 @@ extension IngressPath {
     let isDenied = treatment == .denied
     var place = Ingress.Path(path.path, type: path.pathType, to: OwnRoutes.noBackend)
     if path.path.isEmpty { place = Ingress.Path("/", to: OwnRoutes.noBackend) }
-    if shape.isPattern { place.pathType = Self.freeType }
+    if shape.isPattern { place.pathType = Ingress.freeType }
     // A path must begin with a slash, and `/{0}` matches the empty text.
     if shape.matcher == .nginxPattern { place.path = "/{0}" + shape.expression }
     // The operator can loosen the prefixes of the standard provider, but not those for nginx.
     let isStrict = provider == .nginx && shape.matcher == .prefix && shape.text.count > 1
     if isStrict {
       place.path = "/{0}" + shape.prefixExpression
-      place.pathType = Self.freeType
+      place.pathType = Ingress.freeType
     }
     // Traefik takes 0 for no priority.
     var denial = OwnRoutes.route(
-      name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose, hosts: hosts, place,
+      name(isDenied ? "deny" : "guard"), for: IngressRouteController.purpose,
+      hosts: hosts.filter { $0.isEmpty || HostName.fitsRule($0) }, place,
       priority: priority != 0 ? priority : isFallback ? -1 : 1)
-    denial[router: "middlewares"] = "deny@file"
+    denial[router: "middlewares"] = OwnRoutes.denyMiddleware
     if provider == .standard {
       for option in ["entrypoints", "tls", "tls.options"] {
         denial[router: option] = ingress[router: option]

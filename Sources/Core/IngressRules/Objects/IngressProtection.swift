@@ -1,4 +1,6 @@
 package import KubernetesObjects
+import Membership
+import PlainText
 
 /// The annotations that keep strangers out, here or on other clusters.
 package enum IngressProtection {
@@ -19,6 +21,10 @@ package enum IngressProtection {
       "nginx.org/basic-auth-secret",
       "haproxy.org/auth-type", "haproxy.org/allow-list",
     ]
+  /// Those of them that list the addresses that are admitted.
+  static let allowLists = (ofNginx + ofNeither).filter {
+    $0.hasSuffix("whitelist-source-range") || $0.contains("/allow")
+  }
   /// A snippet may have any rule. The provider for nginx serves no Ingress with one.
   package static let snippets = ["configuration-snippet", "server-snippet", "auth-snippet"].map {
     Ingress.nginxPrefix + $0
@@ -27,11 +33,26 @@ package enum IngressProtection {
   /// nginx's patterns can have these, and Traefik drops a route with one.
   package static let lookarounds = ["(?=", "(?!", "(?<=", "(?<!"]
 
+  /// A list with this range keeps nobody out. cert-manager gives one to its solvers.
+  static let everybody = "0.0.0.0/0"
+
+  static func admitsEverybody(_ list: String) -> Bool { TypedValue.items(list).contains(everybody) }
+
+  /// Returns whether an Ingress has a protection that is meant for a provider.
+  static func protects(_ ingress: Ingress, with provider: IngressProvider) -> Bool {
+    (provider == .nginx ? ofNginx + snippets : ofTraefik).contains { restricts($0, of: ingress) }
+  }
+
+  private static func restricts(_ key: String, of ingress: Ingress) -> Bool {
+    guard let value = ingress.metadata.annotations[key], !value.isEmpty else { return false }
+    return !allowLists.contains(key) || !admitsEverybody(value)
+  }
+
   /// Returns the annotations that may keep strangers out, and the namespace in which they hold. It
   /// is empty for an Ingress without any.
   package static func annotations(of ingress: Ingress) -> [String: String] {
     let keys = ofNginx + snippets + ofTraefik + ofNeither
-    let given = ingress.metadata.annotations.filter { !$0.value.isEmpty }
+    let given = ingress.metadata.annotations.filter { restricts($0.key, of: ingress) }
     guard keys.contains(where: given.keys.contains) else { return [:] }
     return given.filter { keys.contains($0.key) || $0.key.hasPrefix(Ingress.nginxPrefix + "auth-") }
       .merging(["namespace": ingress.metadata.namespace]) { given, _ in given }
@@ -46,6 +67,6 @@ package enum IngressProtection {
   package static func ignoredAnnotation(of ingress: Ingress, by provider: IngressProvider)
     -> String?
   {
-    ignored(by: provider).first { ingress.metadata.annotations[$0]?.isEmpty == false }
+    ignored(by: provider).first { restricts($0, of: ingress) }
   }
 }

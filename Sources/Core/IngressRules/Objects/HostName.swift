@@ -1,3 +1,5 @@
+import PlainText
+
 /// The hosts of Ingresses and certificates.
 package enum HostName {
   /// Returns `*.example.org` for `shop.example.org`.
@@ -5,5 +7,11 @@ package enum HostName {
 
   package static func covers(_ names: some Collection<String>, _ host: String) -> Bool {
     names.contains(host) || names.contains(wildcard(above: host))
+  }
+
+  /// Returns whether the API server takes it as the host of a rule. It refuses an IP address.
+  static func fitsRule(_ host: String) -> Bool {
+    NodeName.rfc1123Error(String(host.trimmingPrefix("*."))) == nil
+      && !host.allSatisfy { $0.isNumber || $0 == "." }
   }
 }

@@ -9,10 +9,10 @@ import KubernetesObjects
 ///
 /// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
 /// stands between a protected path and that rule. It answers only while the route is missing.
-package struct RouteRanking {
+struct RouteRanking {
   /// A path that stays too low, since the provider for nginx takes no priority.
-  package struct OutrankedPath {
-    package enum Effect {
+  struct OutrankedPath {
+    enum Effect {
       case losesRequests
       /// A denial keeps its requests from the winner.
       case isDenied
@@ -22,17 +22,17 @@ package struct RouteRanking {
       case isOutranked
     }
 
-    package let path: IngressPath
-    package let winner: IngressPath
-    package let effect: Effect
+    let path: IngressPath
+    let winner: IngressPath
+    let effect: Effect
   }
 
   /// A route that muster adds for a path.
-  package struct Addition {
-    package let path: IngressPath
-    package let priority: Int
+  struct Addition {
+    let path: IngressPath
+    let priority: Int
     /// Whether it is a denial that stands below the path's own route.
-    package var isFallback: Bool = false
+    var isFallback: Bool = false
   }
 
   private struct Route {
@@ -49,14 +49,14 @@ package struct RouteRanking {
   private static let partLimit = 8
 
   /// The paths that get a copy.
-  package private(set) var raised: [Addition] = []
+  private(set) var raised: [Addition] = []
   /// The paths that get a denial.
-  package private(set) var closed: [Addition] = []
-  package private(set) var outrankedPaths: [OutrankedPath] = []
+  private(set) var closed: [Addition] = []
+  private(set) var outrankedPaths: [OutrankedPath] = []
   /// By host. Paths are placed in the order of their ranks.
   private var placed: [String: [Route]] = [:]
 
-  package init(_ paths: [IngressPath]) {
+  init(_ paths: [IngressPath]) {
     var counts: [[String]: Int] = [:]
     for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
       let namespace = path.ingress.metadata.namespace

@@ -7,25 +7,23 @@ import TraefikReports
 
 /// Finds out whether Traefik would serve an Ingress without its protection.
 struct ProtectionCheck {
-  /// Why a protection has no effect, and the cure.
-  struct Gap {
-    let reason: String
-    let fix: String
-    /// Whether Traefik would drop a denial with the TLS options of the Ingress.
-    var lacksOptions = false
-  }
-
   private let providers: IngressProviders
   private let traefik: TraefikObservation
+  private let flags: TraefikFlags
   /// The TLS options that the routes of each host ask for.
   private var options: [String: Set<String>] = [:]
   /// The full names of the Ingresses that have a denial.
   private var denied: Set<String> = []
 
-  init(_ all: ObjectList<Ingress>, _ providers: IngressProviders, _ traefik: TraefikObservation) {
+  init(
+    _ all: ObjectList<Ingress>, _ providers: IngressProviders, _ traefik: TraefikObservation,
+    _ flags: TraefikFlags
+  ) {
+    self.flags = flags
     self.providers = providers
     self.traefik = traefik
-    for route in traefik.otherSecure {
+    for route in traefik.latest ?? []
+    where route.ingress == nil && route.entryPoints.contains("websecure") {
       for host in route.arguments(of: "Host") {
         options[host.lowercased(), default: []].insert(route.tlsOptions ?? "")
       }
@@ -55,71 +53,53 @@ struct ProtectionCheck {
 
   /// Returns nil if an Ingress has no protection, or that works.
   func gap(in ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass)
-    -> Gap?
+    -> ProtectionGap?
   {
-    let check = IngressCheck(ingress: ingress, providers: providers)
-    if let annotation = IngressProtection.ignoredAnnotation(of: ingress, by: provider) {
-      let fix = IngressGuard.className(for: annotation, of: ingress).map {
-        check.changeOfClass(to: $0, pass)
-      }
-      let removal = "\(pass.command("annotate", ingress)) \(annotation)-"
-      return Gap(
-        reason: "its annotation \(annotation) has no effect",
-        fix: fix ?? "protect it in a way that its class knows, and remove that one: \(removal)")
-    }
-    if tlsOptions(of: ingress)?.isEmpty == false,
-      let gap = uselessOptions(of: ingress, provider, pass)
+    let check = IngressCheck(ingress: ingress, providers: providers, flags: flags)
+    if let gap = ProtectionGap(in: check, provider, pass) { return gap }
+    if ingress.hasTLSOptions(with: provider), let gap = uselessOptions(of: ingress, provider, pass)
     {
       return gap
     }
     guard provider == .nginx else { return nil }
-    if ingress.isOn(nginx: "ssl-passthrough"),
-      !IngressProtection.annotations(of: ingress).isEmpty
-    {
-      return Gap(
-        reason: "with ssl-passthrough, Traefik checks neither passwords nor addresses",
-        fix: "let Traefik end TLS: \(pass.command("annotate", ingress)) --overwrite "
-          + "\(Ingress.nginxPrefix)ssl-passthrough- \(Ingress.nginxPrefix)backend-protocol=HTTPS")
-    }
     return unusablePassword(of: ingress, &pass) ?? unusableClientCA(of: ingress, &pass)
   }
 
   /// Returns nil unless the default backend is open, although the paths of its Ingress are not.
   func gapOfDefaultBackend(in ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass)
-    -> Gap?
+    -> ProtectionGap?
   {
     let lacksPassword = ingress[nginx: "auth-type"] != nil
     let lacksCertificates = ingress[nginx: "auth-tls-secret"] != nil && ingress.spec.rules.isEmpty
     guard provider == .nginx, ingress.spec.defaultBackend != nil, lacksPassword || lacksCertificates
     else { return nil }
-    return Gap(
+    return ProtectionGap(
       reason: "Traefik leaves out the protection at its defaultBackend",
       fix: "replace that by a path /: \(pass.command("edit", ingress))")
+  }
+
+  /// Returns nil unless Traefik lacks the TLS options of an Ingress. It would drop a denial with
+  /// those, too.
+  func errorAboutOptions(of ingress: Ingress) -> String? {
+    traefik.routes[ingress.fullName]?.flatMap(\.errors).first { $0.contains("unknown TLS options") }
   }
 
   /// For an Ingress with client certificates, or with other TLS options of its own.
   private func uselessOptions(
     of ingress: Ingress, _ provider: IngressProvider, _ pass: ControllerPass
-  ) -> Gap? {
+  ) -> ProtectionGap? {
     let hosts = ingress.spec.rules.map(\.host)
-    let errors = traefik.routes[ingress.fullName]?.flatMap(\.errors) ?? []
-    if let error = errors.first(where: { $0.contains("unknown TLS options") }) {
-      return Gap(
+    if let error = errorAboutOptions(of: ingress) {
+      return ProtectionGap(
         reason: "Traefik says: \(error)",
-        fix: "create that TLSOption, or name another: \(pass.command("edit", ingress))",
-        lacksOptions: true)
+        fix: "create that TLSOption, or name another: \(pass.command("edit", ingress))")
     }
-    if let host = hosts.first(where: {
-      $0.isEmpty || provider == .nginx && isOpenToOtherHosts($0, of: ingress)
-    }) {
-      return Gap(
-        reason: "Traefik asks for client certificates by the host's name, and its rule for "
-          + "\(host.isEmpty ? "any host" : host) also gets the requests of other hosts",
-        fix: "name each host in full: \(pass.command("edit", ingress))")
+    if provider == .nginx, let host = hosts.first(where: { isOpenToOtherHosts($0, of: ingress) }) {
+      return ProtectionGap(openToOtherHosts: host, of: ingress, pass)
     }
     // Traefik gives a host the default options if its routes disagree.
     guard let host = hosts.first(where: hasConflict(on:)) else { return nil }
-    return Gap(
+    return ProtectionGap(
       reason: "another route serves \(host) without its client certificates or TLS options",
       fix: "put all paths of that host into one Ingress")
   }
@@ -140,21 +120,23 @@ struct ProtectionCheck {
   }
 
   /// After any error, Traefik 3.7.1 asks for no password.
-  private func unusablePassword(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+  private func unusablePassword(of ingress: Ingress, _ pass: inout ControllerPass) -> ProtectionGap?
+  {
     guard let type = ingress[nginx: "auth-type"] else { return nil }
     let form = ingress[nginx: "auth-secret-type"] ?? "auth-file"
     guard ["basic", "digest"].contains(type), ["auth-file", "auth-map"].contains(form) else {
-      return Gap(
+      return ProtectionGap(
         reason: "its auth-type or auth-secret-type is unknown", fix: pass.command("edit", ingress))
     }
     return unusableSecret(
       "auth-secret", of: ingress, needing: form == "auth-file" ? "auth" : nil, &pass)
   }
 
-  private func unusableClientCA(of ingress: Ingress, _ pass: inout ControllerPass) -> Gap? {
+  private func unusableClientCA(of ingress: Ingress, _ pass: inout ControllerPass) -> ProtectionGap?
+  {
     guard let name = ingress[nginx: "auth-tls-secret"] else { return nil }
     guard name.contains("/") else {
-      return Gap(
+      return ProtectionGap(
         reason: "its auth-tls-secret is not like NAMESPACE/NAME", fix: pass.command("edit", ingress)
       )
     }
@@ -164,20 +146,23 @@ struct ProtectionCheck {
   /// - Parameter key: nil if any key will do.
   private func unusableSecret(
     _ annotation: String, of ingress: Ingress, needing key: String?, _ pass: inout ControllerPass
-  ) -> Gap? {
+  ) -> ProtectionGap? {
     guard let secrets = pass.list(Secret.all) else { return nil }
     let namespace = ingress.metadata.namespace
     let name = String((ingress[nginx: annotation] ?? "").trimmingPrefix(namespace + "/"))
-    let gap = Gap(
+    let gap = ProtectionGap(
       reason:
         "its namespace lacks the \(annotation) \(quoted(name)) with the key \(key ?? "of a user")",
       fix: name.contains("/")
         ? "copy that Secret into \(namespace), and name the copy: \(pass.command("edit", ingress))"
         : "create that Secret in \(namespace)")
-    guard let secret = secrets["\(namespace)/\(name)"] else { return gap }
+    let isShared =
+      name.contains("/") && flags.isOn(TraefikFlags.nginx + "allowcrossnamespaceresources") == true
+    guard let secret = secrets[isShared ? name : "\(namespace)/\(name)"] else { return gap }
     let errand = Errand.ingress(
       .listKeys(
-        ofSecret: name, namespace: namespace, version: secret.metadata.resourceVersion))
+        ofSecret: secret.metadata.name, namespace: secret.metadata.namespace,
+        version: secret.metadata.resourceVersion))
     guard case .keys(let keys) = pass.ask("read the Secret \(secret.fullName)", errand)?.result
     else {
       return denied.contains(ingress.fullName) ? gap : nil

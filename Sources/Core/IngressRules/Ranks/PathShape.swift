@@ -1,18 +1,18 @@
 /// The paths of requests that one path of an Ingress matches.
-package struct PathShape {
-  package enum Matcher {
+struct PathShape {
+  enum Matcher {
     case exact, prefix, pattern
     /// A pattern that ignores case, and matches from the start.
     case nginxPattern
   }
 
-  package let text: String
-  package let matcher: Matcher
+  let text: String
+  let matcher: Matcher
   /// The text up to its first operator.
-  package let stem: String
+  let stem: String
   private let segments: [Substring]
 
-  package init(_ text: String, _ matcher: Matcher) {
+  init(_ text: String, _ matcher: Matcher) {
     self.text = text
     self.matcher = matcher
     var literal = text[...]
@@ -24,17 +24,17 @@ package struct PathShape {
     segments = literal.split(separator: "/")
   }
 
-  package var isPattern: Bool { matcher == .pattern || matcher == .nginxPattern }
-  package var isLiteral: Bool { stem == text }
+  var isPattern: Bool { matcher == .pattern || matcher == .nginxPattern }
+  var isLiteral: Bool { stem == text }
   private var tail: Substring { text.dropFirst(stem.count) }
 
   /// Whether it is a pattern that leaves out some paths below its stem, unlike `/api(/|$)(.*)`.
-  package var isSelective: Bool {
+  var isSelective: Bool {
     !isLiteral && !(tail.contains(".") && tail.allSatisfy("()/|$.*?+".contains))
   }
 
   /// The higher rank is more specific.
-  package var rank: [Int] {
+  var rank: [Int] {
     [
       text.isEmpty ? -1 : segments.joined(separator: "/").count,
       matcher == .exact ? 2 : isSelective ? 1 : 0,
@@ -42,16 +42,16 @@ package struct PathShape {
   }
 
   /// The regular expression that Traefik compiles.
-  package var expression: String { matcher == .nginxPattern ? "(?i)^" + text : text }
+  var expression: String { matcher == .nginxPattern ? "(?i)^" + text : text }
 
   /// A regular expression for a prefix, which matches whole segments only.
-  package var prefixExpression: String {
+  var prefixExpression: String {
     let escaped = text.map { #"\^$.*+?()[]{}|"#.contains($0) ? "\\\($0)" : "\($0)" }.joined()
     return "^\(escaped.hasSuffix("/") ? String(escaped.dropLast()) : escaped)(/|$)"
   }
 
   /// A text that is as long as Traefik's rule for it.
-  package var rule: String {
+  var rule: String {
     func call(_ name: String, _ argument: String) -> String {
       "\(name)('\(argument.map { #"\""#.contains($0) ? "\\\($0)" : "\($0)" }.joined())')"
     }
@@ -64,7 +64,7 @@ package struct PathShape {
   }
 
   /// Returns whether the stem of another path lies at or below its own.
-  package func covers(_ other: PathShape) -> Bool {
+  func covers(_ other: PathShape) -> Bool {
     if matcher == .exact { return other.matcher == .exact && text == other.text }
     if isPattern, !tail.contains("/") {
       return other.stem.lowercased().hasPrefix(stem.lowercased())
@@ -73,7 +73,7 @@ package struct PathShape {
   }
 
   /// Returns false if no request matches both.
-  package func mayOverlap(_ other: PathShape) -> Bool {
+  func mayOverlap(_ other: PathShape) -> Bool {
     isPattern || other.isPattern || covers(other) || other.covers(self)
   }
 }

@@ -28,7 +28,7 @@ struct DenialTrial {
         }
         // The redirect to HTTPS stands above every denial.
         let isRedirect = url.hasPrefix("http:") && (300..<400).contains(status)
-        if isRedirect, urls.count == 1 { isProven = false }
+        if isRedirect, !urls.contains(where: { $0.hasPrefix("https:") }) { isProven = false }
         if status != 403, !isRedirect {
           return "may be open, since \(url) answers with \(status) in spite of muster's denial"
         }
@@ -52,10 +52,13 @@ struct DenialTrial {
     let needsTLS = denial[router: "tls"] == "true" || denial[router: "tls.options"] != nil
     var schemes = denial.entryPoints.contains("websecure") ? ["https"] : []
     if denial.entryPoints.contains("web"), !needsTLS { schemes.append("http") }
-    let host = path.host.isEmpty ? "\(word).invalid" : path.host.replacing("*", with: word)
+    // The denial cannot have an alias that is an IP address.
+    let hosts = ([path.host] + path.hosts.dropFirst().filter { !HostName.fitsRule($0) }).map {
+      $0.isEmpty ? "\(word).invalid" : $0.replacing("*", with: word)
+    }
     var page = path.shape.stem
     // A more specific rule may have the path itself.
     if path.shape.matcher != .exact { page += (page.hasSuffix("/") ? "" : "/") + word }
-    return schemes.map { "\($0)://\(host)\(page)" }
+    return hosts.flatMap { host in schemes.map { "\($0)://\(host)\(page)" } }
   }
 }
