@@ -143,10 +143,17 @@ struct AddOnEnabler: NodeOperation {
     }
     if let other { return "the Service \(other.fullName) has" }
     let members = LoadBalancerController.servingMembers(of: cluster)
+    var failure: (any Error)?
     for member in members {
-      let ports = try await FloatingAddresses(agent).ports(of: member)
-      if ports.used.isDisjoint(with: IngressController.ports) { return nil }
+      do {
+        let ports = try await FloatingAddresses(agent).ports(of: member)
+        if ports.used.isDisjoint(with: IngressController.ports) { return nil }
+      } catch {
+        // One node with free ports is enough, so another may be away.
+        failure = error
+      }
     }
+    if let failure { throw failure }
     return members.isEmpty ? nil : "programs on \(shortList(members.map(\.name))) have"
   }
 

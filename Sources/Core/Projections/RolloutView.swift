@@ -27,7 +27,11 @@ package struct RolloutView: Sendable {
     guard let member = cluster.node(step.node), member.isActive,
       member.record.reported.hasSettings
     else { return true }
-    let mayBeDown = rollout.isReverting || rollout.plan.isForced && !member.isControlPlane
+    // Nodes of all releases compare digests of the text about a replayed state.
+    let mayLeaveOut =
+      health == nil
+      ? rollout.plan.earlierReleasesLeaveOut(member) : rollout.plan.mayLeaveOut(member)
+    let mayBeDown = rollout.isReverting || mayLeaveOut
     return mayBeDown && !isInContact(member) && health?.unobserved.contains(member.id) != true
   }
 

@@ -52,6 +52,9 @@ struct ComponentPlan: Sendable {
     flags = own.overridden(by: chosen)
     if component == .apiserver { keepRestrictions() }
     if component == .kubelet { addMarks() }
+    if let addressShortage, addressShortage.isLimited {
+      flags = flags.overridden(by: [AddressShortage.flag: "\(addressShortage.addresses)"])
+    }
   }
 
   /// The flags for whose change it restarts. Two wait for the next restart: the kubelet's flag for
@@ -68,8 +71,17 @@ struct ComponentPlan: Sendable {
   private var chosen: ComponentFlags { shared.overridden(by: overrides) }
   var isHardened: Bool { settings[SettingKey.hardening] == "on" }
 
+  /// Nil unless this is a kubelet that is told to offer more pods than it has addresses for.
+  var addressShortage: AddressShortage? {
+    guard component == .kubelet else { return nil }
+    return AddressShortage(maxPods: chosen[AddressShortage.flag], settings: settings)
+  }
+
   /// Returns where a flag comes from.
   func origin(of name: String) -> String {
+    if name == AddressShortage.flag, addressShortage?.isLimited == true {
+      return "setting \(SettingTable.rows.limitsPods.name)"
+    }
     let key = SettingKey.behind(name, of: component)
     return overrides.has(name)
       ? "args/\(component.rawValue)" : settings[key] == nil ? "muster" : "setting \(key)"

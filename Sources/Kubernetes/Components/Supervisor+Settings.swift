@@ -43,7 +43,7 @@ extension Supervisor {
   /// - Returns: the release that it would run after an upgrade.
   package func check(_ plan: RolloutPlan) async throws -> KubernetesRelease? {
     try requireRecords()
-    if !plan.isForced, plan.task != .reboot { try requireStarted() }
+    if !plan.isForced, !plan.needsOnlyQuorum, plan.task != .reboot { try requireStarted() }
     if plan.task == .upgrade {
       let new = try await readPrograms(in: plan.directory)
       try requireCompanions(in: new)

@@ -114,7 +114,7 @@ extension DoctorCheck {
         "nodes differ by their args/: \(differences.joined(separator: "; ")). What all should have "
           + "belongs in muster set", next: facts.muster("get"))
     },
-    componentCheck("K8S-12", "the machine's runtime and resolver") { facts, found in
+    componentCheck("K8S-12", "the machine's runtime, resolver and addresses") { facts, found in
       guard let notes = found.answer.notes, !notes.isEmpty else { return .pass("they fit") }
       return .warn(notes.joined(separator: "\n  "), next: facts.muster("kubernetes status"))
     },

@@ -78,6 +78,11 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let options = try optionsWithoutPrograms()
     let current = try store.current
     let hasRun = try directory.hasRunKubernetes
+    if !hasRun, let ranges = PodRanges(options.firstSettings[SettingKey.podRange]) {
+      Terminal.note(
+        "note: this pod-range has room for \(counted(ranges.count, "node")) with "
+          + "\(ranges.podsPerNode) pods each, and cannot be changed later")
+    }
     // An agent has been started with a set that is not whole, and may be about to run it.
     let hasBegunBefore = try hasRun || current.map { try !store.missing(of: $0).isEmpty } == true
     let isNew = current == nil || !hasBegunBefore && version ?? source.from != nil

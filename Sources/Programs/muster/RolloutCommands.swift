@@ -17,7 +17,7 @@ extension Component: ExpressibleByArgument {}
 struct RolloutOptions: ParsableArguments {
   @Flag(help: "Only check it on all nodes, and show its steps.")
   var dryRun = false
-  @Flag(help: "Leave out workers that are down, and do not wait for other API servers or for pods.")
+  @Flag(help: "Leave out nodes that are down, and do not wait for other API servers or for pods.")
   var force = false
   @Option(help: .reason)
   var reason = ""

@@ -13,8 +13,8 @@ struct RolloutChecker {
 
   let node: any RolloutAccess
 
-  /// - Parameter withFiles: has all control-plane nodes store the plan's files now, so that none is
-  ///   used before it is everywhere.
+  /// - Parameter withFiles: has the control-plane nodes store the plan's files now, so that none is
+  ///   used before a majority has it.
   /// - Returns: notes for the operator.
   func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> [String] {
     let cluster = try await node.confirmedCluster(to: "change all nodes")

@@ -31,13 +31,18 @@ enum RolloutMessages {
       .refused)
   }
 
-  static func refused(by member: Member, _ error: APIError, isAway: Bool) -> APIError {
+  static func refused(by member: Member, _ error: APIError, _ obstacle: RolloutRules.Obstacle)
+    -> APIError
+  {
     let reason = "nothing was changed, because of \(member.name): \(error.error)"
     let message =
-      switch (isAway, member.isControlPlane) {
-      case (true, true): "\(reason). Start or remove it, and repeat the command"
-      case (true, false): "\(reason). To leave it out, add --force"
-      case (false, _): error.exitCode == .failed ? advisingRepetition(reason) : reason
+      switch obstacle {
+      case .isNeeded: "\(reason). Start or remove it, and repeat the command"
+      case .needsForce: "\(reason). To leave it out, add --force"
+      case .outdatedServers(let names):
+        "\(reason). Start it, or install muster \(RolloutRules.releaseThatLeavesOut) on "
+          + "\(joinedList(names, "and")), and repeat the command"
+      case .objection: error.exitCode == .failed ? advisingRepetition(reason) : reason
       }
     return APIError(message, error.exitCode)
   }
@@ -68,7 +73,8 @@ enum RolloutMessages {
   }
 
   static func leftOut(_ member: Member, _ error: APIError) -> String {
-    "note: \(member.name) is left out: \(error.error)"
+    let outlook = error.code == .version ? "" : ", and catches up when it is back"
+    return "note: \(member.name) is left out\(outlook): \(error.error)"
   }
 
   static func runByMicroK8s(_ members: [Member]) -> String {

@@ -14,6 +14,18 @@ enum RolloutRules {
     var notes: [String] = []
   }
 
+  /// Why a plan cannot go on without a node.
+  enum Obstacle {
+    /// The node is not away: it has refused the plan.
+    case objection
+    case needsForce
+    case isNeeded
+    case outdatedServers([String])
+  }
+
+  /// The first release of muster whose leader follows `RolloutPlan.mayLeaveOut`.
+  static let releaseThatLeavesOut = "0.7.0"
+
   /// Returns a plan with the defaults of what it unsets, and without what the cluster has already.
   /// - Returns: also the changes for which such a default was taken.
   static func effective(_ plan: RolloutPlan, in setup: KubernetesSetup) throws
@@ -42,19 +54,22 @@ enum RolloutRules {
       .sorted { $0.joinIndex < $1.joinIndex }
   }
 
-  /// Refuses a plan unless all nodes agree. Only a forced one leaves out workers that are away.
+  /// Refuses a plan unless all nodes agree, or are away and may be left out.
   static func judge(_ answers: [Answer], about plan: RolloutPlan, in cluster: Cluster) throws
     -> Verdict
   {
     var verdict = Verdict()
     var releases: [String: String] = [:]
+    let servers = answers.compactMap { member, result -> Member? in
+      guard member.isControlPlane, case .success = result else { return nil }
+      return member
+    }
     for (member, result) in answers {
       switch result {
       case .success(let release): if !release.isEmpty { releases[release] = member.name }
       case .failure(let error):
-        let isAway = error.exitCode.mayPass || error.code == .version
-        guard isAway, plan.isForced, !member.isControlPlane else {
-          throw RolloutMessages.refused(by: member, error, isAway: isAway)
+        if let obstacle = obstacle(toLeavingOut: member, error, of: plan, in: cluster, servers) {
+          throw RolloutMessages.refused(by: member, error, obstacle)
         }
         verdict.notes.append(RolloutMessages.leftOut(member, error))
       }
@@ -62,6 +77,31 @@ enum RolloutRules {
     if plan.task == .upgrade { try requireOneFittingRelease(releases, in: cluster) }
     verdict.release = releases.keys.first
     return verdict
+  }
+
+  /// Returns why a plan cannot go on without a member whose check has failed; nil if it can.
+  /// - Parameter servers: the control-plane nodes that have agreed, and have the plan's files.
+  private static func obstacle(
+    toLeavingOut member: Member, _ error: APIError, of plan: RolloutPlan, in cluster: Cluster,
+    _ servers: [Member]
+  ) -> Obstacle? {
+    let isTooOld = error.code == .version
+    guard isTooOld || error.exitCode.mayPass else { return .objection }
+    if plan.earlierReleasesLeaveOut(member) { return nil }
+    var forced = plan
+    forced.isForced = true
+    let hasMajority = 2 * servers.count { cluster.voters.contains($0.id) } > cluster.voters.count
+    if member.isControlPlane, isTooOld || !hasMajority || !forced.mayLeaveOut(member) {
+      return .isNeeded
+    }
+    // Any of them may come to lead, and would then wait for the member's turn.
+    let outdated = servers.filter { $0.record.reported.precedes(releaseThatLeavesOut) }
+    if !outdated.isEmpty,
+      Rollout(plan, at: 0).steps(in: cluster).contains(where: { $0.node == member.id })
+    {
+      return member.isControlPlane ? .outdatedServers(outdated.map(\.name)) : .needsForce
+    }
+    return !isTooOld && plan.mayLeaveOut(member) ? nil : .needsForce
   }
 
   /// - Parameter releases: for each release, a node that has it.
@@ -98,7 +138,7 @@ enum RolloutRules {
       let own = (cluster.setup.ownFlags[member.id]?.value ?? []).map(\.key)
       notes += own.filter(changed.contains).map { RolloutMessages.keepsOwn($0, member) }
     }
-    return notes
+    return notes + VoidFlags.notes(about: plan.changes, in: cluster.setup)
   }
 
   /// Returns where a command takes an open rollout; nil if it is there already.

@@ -38,6 +38,12 @@ package struct PodRanges: Hashable, Sendable {
     whole.map { 1 << min(16, Self.bits(ofPartOf: $0) - $0.bits) }.min() ?? 0
   }
 
+  /// How many pods of one node can have an address. The first two addresses of a part are its own
+  /// and the node's, and the last one is the probes'.
+  package var podsPerNode: Int {
+    whole.map { (1 << min(16, ($0.isIPv6 ? 128 : 32) - Self.bits(ofPartOf: $0))) - 3 }.min() ?? 0
+  }
+
   /// Returns a node's part of each range.
   package subscript(number: Int) -> [AddressRange] {
     whole.map { $0.part(number, bits: Self.bits(ofPartOf: $0)) }

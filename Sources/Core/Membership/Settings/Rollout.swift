@@ -116,3 +116,38 @@ extension RolloutPlan {
     }
   }
 }
+
+// A node that is left out of a rollout fetches the settings by itself when it is back.
+extension RolloutPlan {
+  /// Whether it changes only images, add-ons, and settings that restart nothing.
+  package var needsOnlyQuorum: Bool {
+    task == .set && changes.allSatisfy { Self.needsOnlyQuorum($0.key) }
+  }
+
+  private static func needsOnlyQuorum(_ key: String) -> Bool {
+    // The agents follow the last two without a restart of the kubelet.
+    if AddOn(rawValue: key) != nil || [SettingKey.probes, SettingKey.podMTU].contains(key) {
+      return true
+    }
+    return SettingKey.flag(key) == nil
+      && Set(SettingKey.components(of: key)).isSubset(of: [.containerd, .dns])
+  }
+
+  /// Whether no server may miss it. A reboot could cost the quorum. An API server that has missed
+  /// an upgrade or a key for Secrets could not read what the others write.
+  private var needsAllServers: Bool {
+    let keys = [SettingKey.hardening, SettingKey.ownEncryption]
+    return task == .reboot || task == .upgrade
+      || changes.contains { $0.key.hasPrefix("secrets.") || keys.contains($0.key) }
+  }
+
+  /// Returns whether it goes on without a member that is away.
+  package func mayLeaveOut(_ member: Member) -> Bool {
+    needsOnlyQuorum || isForced && !(member.isControlPlane && needsAllServers)
+  }
+
+  /// Returns whether a leader of release 0.6.0 or earlier goes on without that member, too.
+  package func earlierReleasesLeaveOut(_ member: Member) -> Bool {
+    isForced && !member.isControlPlane
+  }
+}

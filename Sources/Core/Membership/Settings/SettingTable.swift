@@ -15,6 +15,10 @@ package struct SettingTable: Sendable {
   package let podMTU = SettingRow(
     "pod-mtu", .packetSize, restarts: [.kubelet], since: "0.4.0",
     help: "the largest packet of a pod, in place of what each node finds", page: "Tasks/AddOns.md")
+  package let limitsPods = SettingRow(
+    "limit-pods", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
+    since: "0.7.0", help: "whether a node offers no more pods than it has addresses for",
+    page: "Tasks/Flags.md")
   package let networkPolicy = SettingRow(
     "network-policy", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
     since: "0.4.0", help: "whether muster's network enforces NetworkPolicies",

@@ -38,8 +38,8 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
   package var changes: [Setting] = []
   /// Where each node has the programs of an upgrade.
   package var directory: String = ""
-  /// Whether it leaves out workers that are down, and goes on where it would wait or pause for the
-  /// sake of clients and pods.
+  /// Whether it leaves out nodes that are down (see `mayLeaveOut`), and goes on where it would wait
+  /// or pause for the sake of clients and pods.
   package var isForced: Bool = false
 
   /// How long pods may take to leave a node.

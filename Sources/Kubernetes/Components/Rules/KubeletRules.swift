@@ -157,6 +157,12 @@ final class KubeletRules: ComponentRules {
     supervisor.machine.secondAddress = second?.host
   }
 
+  /// Says that pods may wait for an address here; nil if they cannot.
+  func addressNote(on supervisor: isolated Supervisor) -> String? {
+    guard let shortage = supervisor.states[.kubelet]?.plan?.addressShortage else { return nil }
+    return shortage.isLimited ? nil : shortage.warning
+  }
+
   // MARK: Its search domains
 
   private func surveySearchDomains(on supervisor: isolated Supervisor) async {

@@ -92,6 +92,14 @@ private struct RolloutBench {
     #expect(await bench.position?.stage == .finished && !driver.hasTimer)
   }
 
+  @Test("An add-on goes on without a server that is out of contact")
+  func leavesOut() async {
+    let bench = RolloutBench(RolloutPlan(changing: [Setting("network-policy", "on")]))
+    bench.down.replace(by: ["n2"])
+    await bench.driver { _, _ in .done }.pass(.seconds(30))
+    #expect(await bench.position?.stage == .finished && bench.done.value == ["ask n1", "ask n3"])
+  }
+
   @Test("A step that cannot be recorded is reported, and not taken again")
   func unrecorded() async {
     let bench = RolloutBench(flag)
