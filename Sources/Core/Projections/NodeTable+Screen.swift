@@ -62,7 +62,7 @@ extension NodeRow {
   }
 
   fileprivate var stateColour: Screen.Colour? {
-    if isStarting { return .yellow }
+    if isStarting || isStopped { return .yellow }
     return switch state {
     case .ready: .green
     case .notReady, .suspected: .red

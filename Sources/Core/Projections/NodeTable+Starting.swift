@@ -1,4 +1,4 @@
-// Tells a node whose Kubernetes is still starting from one that has a fault.
+// Tells a node whose Kubernetes is stopped, or still starting, from one that has a fault.
 
 import Basics
 import Membership
@@ -7,12 +7,21 @@ extension NodeTable {
   /// The time that a Node has to become Ready after a join or a change of role.
   private static let startGracePeriod = Duration.seconds(120)
 
+  /// Marks the nodes that are in contact, and report that an operator has stopped Kubernetes.
+  mutating func markStopped(by alerts: [Alert]) {
+    for (position, row) in rows.enumerated()
+    where row.agentStatus == .ready && [.ready, .notReady, .unknown].contains(row.state) {
+      rows[position].isStopped = alerts.contains { $0.saysStopped(row.name) }
+    }
+  }
+
   /// Marks the nodes that are in contact, got their role a moment ago, and are not Ready yet.
   /// - Parameter roleChanges: when nodes were last promoted or demoted.
   mutating func markStarting(in cluster: Cluster, now: Timestamp, roleChanges: [NodeID: Timestamp])
   {
     for (position, row) in rows.enumerated() {
       guard let reason = row.reason, let member = cluster.node(row.id), row.kubernetes != nil,
+        !row.isStopped,
         [.notReady, .unknown, .joining].contains(row.state)
       else { continue }
       // Without muster's network, the Node waits until the operator installs a plugin.

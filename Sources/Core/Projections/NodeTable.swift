@@ -63,9 +63,11 @@ package struct NodeRow: Hashable, Sendable {
   package var kubernetes: KubernetesRelease?
   /// Whether its Node is not Ready, and still within the time for a start in a new role.
   package var isStarting: Bool = false
+  /// Whether an operator has stopped Kubernetes on it.
+  var isStopped = false
 
   /// The column STATE of `muster status`.
-  var statusState: String { isStarting ? "starting" : state.rawValue }
+  var statusState: String { isStopped ? "stopped" : isStarting ? "starting" : state.rawValue }
 
   /// kubectl's column ROLES.
   package var roles: String { role == .controlPlane ? "control-plane" : "<none>" }

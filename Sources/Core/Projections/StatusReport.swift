@@ -109,6 +109,7 @@ package struct StatusReport: Hashable, Sendable {
 
     nodes = NodeTable(state, now: facts.now, observedHealth: health)
     if health != nil {
+      nodes.markStopped(by: facts.alerts)
       nodes.markStarting(in: state, now: facts.now, roleChanges: facts.roleChanges)
     }
     if let past = facts.past { nodes.mark(past) }

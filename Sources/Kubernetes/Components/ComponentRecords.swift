@@ -117,6 +117,11 @@ extension DataDirectory {
     get throws { try ComponentRecords.load(self).release != nil }
   }
 
+  /// Whether an operator has stopped Kubernetes on this node.
+  package var isKubernetesStopped: Bool {
+    get throws { try ComponentRecords.load(self).isStopped }
+  }
+
   /// The directory from which muster last ran Kubernetes on this node.
   package var programDirectory: String? {
     get throws { try ComponentRecords.load(self).folder }

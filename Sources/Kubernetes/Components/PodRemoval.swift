@@ -12,6 +12,11 @@ package enum PodRemoval {
     directory.exists(directory.canonical.containers)
   }
 
+  /// Returns whether the node has containers or a network of its own to remove.
+  package static func hasWork(in directory: DataDirectory) -> Bool {
+    isComplete(in: directory) || NodeNetwork.exists(in: directory)
+  }
+
   /// Exists once this node's kubelet has run. Otherwise mounts and rules are another kubelet's.
   static func mark(in directory: DataDirectory) -> String { directory.components + "/has-pods" }
 
@@ -27,8 +32,8 @@ package enum PodRemoval {
   package static func run(
     in directory: DataDirectory, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
   ) async throws {
+    guard hasWork(in: directory) else { return }
     let hasRuntime = isComplete(in: directory)
-    guard hasRuntime || NodeNetwork.exists(in: directory) else { return }
     // A cancelled task runs no program.
     try await uncancelled {
       func remove(_ what: String, _ work: () async throws -> Void) async {

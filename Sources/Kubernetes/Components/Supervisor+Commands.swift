@@ -10,13 +10,19 @@ import Platform
 
 extension Supervisor {
   /// Makes a change, and waits until each component that it concerns is ready or has failed.
-  package func change(_ change: ComponentsChange, report: ProgressHandler) async throws {
-    let output = try await alone { try await result(of: change, report) }
+  /// - Parameter withdrawPods: takes the pods out of their Services, if the change ends them.
+  package func change(
+    _ change: ComponentsChange, report: ProgressHandler,
+    withdrawPods: @Sendable (WithdrawalRequest) async -> Void = { _ in }
+  ) async throws {
+    let output = try await alone { try await result(of: change, report, withdrawPods) }
     report(ProgressLine(output: output))
   }
 
-  private func result(of change: ComponentsChange, _ report: ProgressHandler) async throws -> String
-  {
+  private func result(
+    of change: ComponentsChange, _ report: ProgressHandler,
+    _ withdrawPods: @Sendable (WithdrawalRequest) async -> Void
+  ) async throws -> String {
     let result: String
     switch change {
     case .stop:
@@ -26,20 +32,9 @@ extension Supervisor {
       result =
         "Kubernetes is stopped on \(node.name); pods go on. To start it: muster kubernetes start"
     case .stopPods:
-      records.isStopped = true
-      records.hasNoPods = true
-      isRemovingPods = true
-      defer { isRemovingPods = false }
-      try await nextRound()
-      // A full disk does not keep the pods running.
-      let saving = Result { try saveRecords() }
-      try await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
-        [logger] in logger.warning("\($0)")
-      }
-      isRemovingPods = false
-      try await nextRound()
-      try saving.get()
-      result = Self.stoppedText(in: node.directory)
+      result = try await stopPods { await withdrawPods(WithdrawalRequest(movesPods: true)) }
+    case .stopPodsInPlace:
+      result = try await stopPods { await withdrawPods(WithdrawalRequest(movesPods: false)) }
     case .start:
       records.isStopped = false
       records.hasNoPods = nil
@@ -52,6 +47,28 @@ extension Supervisor {
     case .upgrade(let directory): result = try await upgrade(to: directory, report)
     }
     return result
+  }
+
+  private func stopPods(after withdrawal: @Sendable () async -> Void) async throws -> String {
+    records.isStopped = true
+    records.hasNoPods = true
+    // The kubelet stops first, or it would report the pods as ready again.
+    lingering = Set(Component.allCases).subtracting([.kubelet])
+    defer { lingering = [] }
+    try await nextRound()
+    await withdrawal()
+    // Pods resolve names until they have ended.
+    lingering = [.dns]
+    try await nextRound()
+    // A full disk does not keep the pods running.
+    let saving = Result { try saveRecords() }
+    try await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
+      [logger] in logger.warning("\($0)")
+    }
+    lingering = []
+    try await nextRound()
+    try saving.get()
+    return Self.stoppedText(in: node.directory)
   }
 
   /// Says what `muster stop` has done.

@@ -67,12 +67,17 @@ extension Supervisor {
     }
   }
 
+  /// Without its agent and its kubelet, a machine is missing. Within this time, the other nodes
+  /// steer the traffic of Services away from its pods.
+  private static let diversionTime = Duration.seconds(6)
+
   /// Stops the components of a node whose agent does not run, until `muster kubernetes start`.
   package static func stop(
     _ directory: DataDirectory, withPods: Bool, warn: @escaping @Sendable (String) -> Void
   ) async throws {
     let launcher = SystemLauncher(directory)
-    try await launcher.stopAll(launcher.running(), hasDatastore: false)
+    let processes = try launcher.running()
+    await launcher.stopAll(processes, hasDatastore: false)
     // A full or failing disk does not keep the pods running.
     let saving = Result {
       var records = try ComponentRecords.load(directory)
@@ -81,6 +86,10 @@ extension Supervisor {
       try records.save(directory)
     }
     if withPods {
+      if PodRemoval.hasWork(in: directory), processes.contains(where: { $0.component == .kubelet })
+      {
+        try await Task.sleep(for: diversionTime)
+      }
       try await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
     }
     try saving.get()

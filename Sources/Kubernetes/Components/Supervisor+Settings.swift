@@ -12,7 +12,7 @@ extension Supervisor {
   package var networkRequirements: NetworkRequirements {
     NetworkRequirements(
       records: records, programDirectory: programPath, isManaged: node.hasManagedPrograms,
-      isSuspended: isRemovingPods)
+      isSuspended: !lingering.isEmpty)
   }
 
   /// Notes why the settings are not known yet.

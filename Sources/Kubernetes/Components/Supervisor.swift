@@ -54,8 +54,9 @@ package actor Supervisor {
   private(set) var isInRound = false
   /// Whether a command runs.
   var isChanging = false
-  /// Whether `muster stop` waits for the pods, which keep their network and its rules meanwhile.
-  var isRemovingPods = false {
+  /// The components that go on while `muster stop` waits for the pods. Unless it is empty, the pods
+  /// keep their network and its rules, too.
+  var lingering: Set<Component> = [] {
     didSet { changes.raise() }
   }
   private var readyTargets: [Bool] = []
@@ -180,13 +181,12 @@ package actor Supervisor {
     defer { saveRecordsIfPossible() }
     if uptime >= Self.steadyAfter { records.unsteadyStarts = nil }
     guard !records.isStopped else {
-      // Pods resolve names until they have ended.
-      let dns = isRemovingPods ? states[.dns]?.process : nil
+      let processes = states.values.compactMap(\.process)
+      let spared = processes.filter { lingering.contains($0.component) }
       await launcher.stopAll(
-        states.values.compactMap(\.process).filter { $0.component != dns?.component },
-        hasDatastore: true)
+        processes.filter { !lingering.contains($0.component) }, hasDatastore: true)
       resetStates()
-      states[.dns]?.process = dns
+      for process in spared { states[process.component]?.process = process }
       return
     }
     await checkPrograms()

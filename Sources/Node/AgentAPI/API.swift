@@ -60,6 +60,9 @@ package enum API {
     .POST, "/v1/policy", .controlPlane)
   /// A request and its outcome in Protobuf. A worker may only send commands about itself.
   package static let commands = Route<[UInt8], [UInt8]>(.POST, "/v1/commands", .member)
+  /// Like `commands`, for a worker that leaves. The answer also says what became of its pods.
+  package static let depart = Route<[UInt8], DepartureAnswer>(
+    .POST, "/v1/departure", .member, on: .cluster)
   package static let forecast = Route<[UInt8], Forecast>(.POST, "/v1/forecast", .controlPlane)
 
   // MARK: Commands for this node
@@ -128,6 +131,9 @@ package enum API {
     .POST, "/v1/kubernetes/alerts", .member, on: .cluster)
   package static let withdraw = Route<Nothing, Nothing>(
     .POST, "/v1/kubernetes/withdraw", .peer, on: .cluster)
+  /// Takes the caller's pods out of their Services. The answer has lines for the operator.
+  package static let withdrawPods = Route<WithdrawalRequest, [String]>(
+    .POST, "/v1/kubernetes/pods/withdraw", .member, on: .cluster)
   package static let ca = Get<CAAnswer>(
     .GET, "/v1/kubernetes/authority", .member, on: .cluster)
   package static let adoptCA = Route<Nothing, Nothing>(

@@ -96,7 +96,7 @@ package struct ComponentsAnswer: Codable, Sendable {
     }
     if let problem { return [alert("Kubernetes is not started on \(node): \(problem)", nil)] }
     if components.contains(where: { $0.state == .stopped }) {
-      return [alert("Kubernetes was stopped on \(node)", "muster kubernetes start")]
+      return [.stopped(on: node)]
     }
     return components.compactMap { row in
       let lines = row.lastLines.suffix(2).map { "\n    \($0)" }.joined()
@@ -131,9 +131,32 @@ package enum ComponentsChange: Codable, Sendable {
   case stop
   /// Stops the pods, too, and removes their network.
   case stopPods
+  /// Does the same, but moves no pod to another node.
+  case stopPodsInPlace
   /// Restarts these components; all if there are none.
   case restart(components: [String])
   case upgrade(folder: String)
+}
+
+/// The body of `API.withdrawPods`.
+package struct WithdrawalRequest: Codable, Sendable {
+  /// Whether the pods that can run elsewhere are replaced there.
+  package var movesPods: Bool
+
+  package init(movesPods: Bool) { self.movesPods = movesPods }
+}
+
+/// The answer of `API.depart`.
+package struct DepartureAnswer: Codable, Sendable {
+  /// What `API.commands` would answer.
+  package var outcome: [UInt8]
+  /// What became of the node's pods; nil if it was not drained.
+  package var drain: String?
+
+  package init(outcome: [UInt8], drain: String?) {
+    self.outcome = outcome
+    self.drain = drain
+  }
 }
 
 /// What `muster kubernetes certificates -o json` prints.

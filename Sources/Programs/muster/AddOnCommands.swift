@@ -141,9 +141,10 @@ struct StopCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "stop", abstract: "Stop Kubernetes and all pods on this node, until muster start.",
     discussion: """
-      The pods get their preStop hooks, SIGTERM and their grace period. Then their mounts, routes \
-      and rules are removed. To move them first: muster maintenance enter NODE --drain. The agent \
-      goes on, and the node keeps its vote.
+      The pods are taken out of their Services. Those of Deployments start on other nodes if they \
+      can, and the command names the others. All get their preStop hooks, SIGTERM and their grace \
+      period. To keep to disruption budgets, and to move StatefulSets too, first run: muster \
+      maintenance enter NODE --drain. The agent goes on, and the node keeps its vote.
 
       Examples:
 
@@ -151,15 +152,20 @@ struct StopCommand: AsyncParsableCommand {
       """)
 
   @OptionGroup var agent: LocalAgent
+  @Flag(help: "Move no pod to another node, as before you switch all machines off.")
+  var noMove = false
 
-  func run() async throws { try await KubernetesCommand.stop(withPods: true, agent) }
+  func run() async throws {
+    try await KubernetesCommand.stop(withPods: true, movesPods: !noMove, agent)
+  }
 }
 
 struct Reset: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "reset", abstract: "Begin again with an empty cluster, on a node that is alone.",
     discussion: """
-      All pods end. The old log and objects go to archive/; volumes stay on the disk.
+      All pods end, and the settings get their defaults. The old log and objects go to archive/; \
+      volumes stay on the disk.
 
       Examples:
 
@@ -173,7 +179,8 @@ struct Reset: AsyncParsableCommand {
   func run() async throws {
     try agent.directory.requireNode()
     if !yes, isatty(STDERR_FILENO) == 1 {
-      try await ConfirmationOptions.countDown("This ends all pods. Ctrl-C keeps them")
+      try await ConfirmationOptions.countDown(
+        "This ends all pods, and drops the settings of muster set. Ctrl-C keeps them")
     }
     var request = LocalLeave(local: true, timeoutSeconds: 60)
     request.reset = true

@@ -41,7 +41,8 @@ struct KubeconfigByProxy {
     return "/proc/\(getpid())/fd/\(descriptor)"
   }
 
-  private static func listens(_ address: Address) async -> Bool {
+  /// Returns whether something accepts connections at an address.
+  static func listens(_ address: Address) async -> Bool {
     let bootstrap = ClientBootstrap(group: .singletonMultiThreadedEventLoopGroup)
       .connectTimeout(.seconds(1))
     do {

@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import Distribution
 import Glibc
 import Membership
@@ -40,7 +41,11 @@ struct Kubectl: AsyncParsableCommand {
     await Self.fetchAtFirstUse(directory)
     if let path = program.find("kubectl") {
       // `kubectl config` shows and edits the file itself.
-      try await program.passKubeconfig(mayUseProxy: !program.words.contains("config"))
+      var mayUseProxy = !program.words.contains("config")
+      if mayUseProxy, KubernetesCommand.noteIfStopped(directory) {
+        mayUseProxy = await Self.reachesAPIServer(directory)
+      }
+      try await program.passKubeconfig(mayUseProxy: mayUseProxy)
       try program.run(path, as: "kubectl")
     }
     guard let format = Self.format(program.words) else {
@@ -53,6 +58,17 @@ struct Kubectl: AsyncParsableCommand {
           + "muster kubectl get nodes [-o wide]")
     }
     Terminal.out(try await LocalClient(directory).call(API.nodes.with(.format, format)))
+  }
+
+  /// Through a proxy without any server, kubectl would try for most of a minute.
+  private static func reachesAPIServer(_ directory: DataDirectory) async -> Bool {
+    // Without an agent that answers, there is no proxy either.
+    let list = try? await LocalClient(directory).call(API.endpoints, timeout: .seconds(5))
+    for address in (list?.servers ?? []).compactMap({ $0.apiserver.flatMap { Address($0) } })
+    where await KubeconfigByProxy.listens(address) {
+      return true
+    }
+    return false
   }
 
   /// A worker joins without kubectl. If it does not come, the one in PATH serves.

@@ -33,10 +33,20 @@ struct KubernetesCommand: AsyncParsableCommand {
       interrupted: "the agent goes on with it; see: muster kubernetes status")
   }
 
+  /// Says so if Kubernetes is stopped on this node, and returns whether it is.
+  @discardableResult
+  static func noteIfStopped(_ directory: DataDirectory) -> Bool {
+    // `muster status` reports records that cannot be read.
+    guard (try? directory.isKubernetesStopped) == true else { return false }
+    Terminal.note(
+      "note: Kubernetes is stopped on this node. To start it: muster start\(directory.option)")
+    return true
+  }
+
   /// Stops this node's components, with or without its agent.
-  static func stop(withPods: Bool, _ agent: LocalAgent) async throws {
+  static func stop(withPods: Bool, movesPods: Bool = true, _ agent: LocalAgent) async throws {
     do {
-      try await request(withPods ? .stopPods : .stop, of: agent)
+      try await request(!withPods ? .stop : movesPods ? .stopPods : .stopPodsInPlace, of: agent)
     } catch let error as NotRunning {
       guard agent.directory.exists(agent.directory.components) else { throw error }
       let lock = try AgentLock(agent.directory, to: "stop Kubernetes in", orElse: "try again")

@@ -70,6 +70,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     do {
       Terminal.out(
         waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30)))
+      KubernetesCommand.noteIfStopped(agent.directory)
     } catch let error as NotRunning {
       Terminal.out(notRunning(error))
       throw ExitCode.failure

@@ -223,7 +223,7 @@ import Testing
     let leave = LocalLeave(local: false, timeoutSeconds: 10)
     let leaving = LeaveOperation(agents[3]) { line in
       // The leader comes back just as the request is sent.
-      if line.progress == LeaveMessages.asking.progress { agents.log.absent.replace(by: []) }
+      if line.progress?.hasPrefix("ask to leave") == true { agents.log.absent.replace(by: []) }
     }
     let error = await #expect(throws: APIError.self) { try await leaving.leave(leave, actor: "") }
     #expect(error?.code == .noLeader)

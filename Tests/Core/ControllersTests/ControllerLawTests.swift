@@ -10,7 +10,7 @@ import Testing
 @Suite struct ControllerLawTests {
   @Test("Every controller has a case, and a name of its own")
   func complete() {
-    let names = allControllers.map(\.name) + ["drain"]
+    let names = allControllers.map(\.name) + ["drain", "withdrawal"]
     #expect(Set(ControllerCase.all.map(\.controller.name)).sorted() == names.sorted())
   }
 

@@ -100,7 +100,8 @@ import Testing
         "no other node can take shop/pinned. Such pods stop with the drain of n1",
         "the drain of n1 deletes shop/bare for good: no controller starts that again",
         "the drain of n1 deletes the files in the emptyDir of shop/cache",
-        "the disruption budget shop/keep forbids the eviction of shop/web from n1",
+        "the disruption budget shop/keep forbids the eviction of shop/web from n1. Such pods end "
+          + "anyway once half of the command's --timeout has passed",
       ])
     let turn = DrainPlan(of: "n1", for: .turn, pods: pods, placement())
     #expect(turn.evicted.map(\.fullName) == ["shop/web", "shop/cache"])

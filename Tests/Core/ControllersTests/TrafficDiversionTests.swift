@@ -9,7 +9,7 @@ import Testing
 
 extension ControllerBench {
   /// Adds a slice in the namespace shop. Each endpoint is the name of a pod, and that of its node.
-  fileprivate func addSlice(_ name: String, of service: String, _ pods: [(String, String)]) throws {
+  func addSlice(_ name: String, of service: String, _ pods: [(String, String)]) throws {
     var slice = EndpointSlice(named: name, in: "shop")
     slice.metadata.labels = EndpointSlice.allOfPods.erased.labels
     slice.metadata.labels[EndpointSlice.serviceLabel] = service
@@ -23,7 +23,7 @@ extension ControllerBench {
   }
 
   /// The pods that are not ready, and those that some slice has as not ready.
-  fileprivate var avoided: [[String]] {
+  var avoided: [[String]] {
     get throws {
       let endpoints = try api.objects(EndpointSlice.allOfPods).flatMap(\.endpoints)
       return [

@@ -25,7 +25,8 @@ import Testing
 
   private func reports(
     _ nodes: ObservedKubernetes.Nodes, servers: Set<NodeID> = ProjectionsTests.nodes(1, 2, 3),
-    dead: Int? = nil, after seconds: Int64 = 0, roleChanges: [NodeID: Timestamp] = [:]
+    dead: Int? = nil, after seconds: Int64 = 0, roleChanges: [NodeID: Timestamp] = [:],
+    alerts: [Alert] = []
   ) -> (status: StatusReport, failures: [String]) {
     let alive = (1...4).filter { $0 != dead }.map { NodeID(UInt64($0)) }
     var health = ObservedHealth(
@@ -41,6 +42,7 @@ import Testing
       comparedAt: 1, divergent: [], endpointIndexes: [NodeID(4): cluster.endpointIndex])
     var status = StatusFacts(cluster, now: time(seconds), observedHealth: health, basis: .confirmed)
     status.roleChanges = roleChanges
+    status.alerts = alerts
     return (
       StatusReport(status),
       Health(facts).assertions.filter { !$0.holds }.map { "\($0.id): \($0.detail)" }
@@ -58,6 +60,24 @@ import Testing
     #expect(status.pretty.contains("worker   starting") && !status.pretty.contains("not Ready"))
     #expect(status.nodes.rows[3].state == .notReady && status.nodes.rows[3].isStarting)
     #expect(failures == ["kubernetes: n4 is not Ready: the Node is missing"])
+  }
+
+  @Test("A node on which Kubernetes was stopped is stopped, and not starting")
+  func stopped() {
+    let alert = Alert.stopped(on: "n4").reported(by: cluster.nodes[3], podRanges: [])
+    let status = reports(.known(problems: [NodeID(4): "why"]), alerts: [alert]).status
+    #expect(status.pretty.contains("worker   stopped") && !status.pretty.contains("starting"))
+    #expect(status.next == "on n4: muster start" && status.nodes.rows[3].state == .notReady)
+  }
+
+  @Test("The text about a replayed rollout stays that of release 0.6.0, whose digests are compared")
+  func replayedRollout() {
+    var members = cluster.nodes
+    members[1].suspectedSince = now
+    let state = Cluster(id: cluster.id, incarnation: 1, formed: now, nodes: members)
+    var rollout = Rollout(RolloutPlan(changing: [Setting("network-policy", "on")]), at: 1)
+    rollout.position.step = RolloutStep(members[1], .kubelet)
+    #expect(RolloutView(rollout, in: state, health: nil).wait == "n2 is out of contact")
   }
 
   @Test("A start ends after two minutes, also by a clock that is behind", arguments: [120, -3600])

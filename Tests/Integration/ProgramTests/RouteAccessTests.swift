@@ -21,7 +21,7 @@ extension Program {
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
       "certificate", "skew", "alerts", "ca",
       "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
-      "tool", "comeback", "grants",
+      "tool", "comeback", "grants", "withdrawPods", "depart",
     ])
 
     /// Prints each route that is not refused.

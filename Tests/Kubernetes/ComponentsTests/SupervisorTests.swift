@@ -169,6 +169,21 @@ struct SupervisorTests {
     }
   }
 
+  @Test("Pods are withdrawn once the kubelet has stopped, while all other components still run")
+  func withdrawal() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      let before = Shared<[String]>([])
+      try await bench.perform { [machine = bench.machine] supervisor in
+        try await supervisor.change(.stopPodsInPlace, report: { _ in }) { request in
+          before.replace(by: machine.takeEvents() + ["moves: \(request.movesPods)"])
+        }
+      }
+      #expect(before.value == ["stop kubelet", "moves: false"])
+      #expect(bench.machine.alive.value.isEmpty)
+    }
+  }
+
   @Test("Records that cannot be read are reported and kept, and a stopped Kubernetes stays so")
   func unreadableRecords() async throws {
     try await SupervisorBench.run { bench in

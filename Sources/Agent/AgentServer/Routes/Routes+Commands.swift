@@ -73,6 +73,14 @@ extension Routes {
         let bytes = Frame.answer(id: 0, outcome: outcome).encoded()
         return AgentResponse.bytes(bytes, type: "application/x-protobuf")
       },
+      answer(API.depart) { call in
+        let request = try await allowedRequest(call)
+        let draining = DrainOperation(agent.acting, try agent.acting.replica(to: "decide"))
+        var drain: String?
+        let outcome = await draining.submit(request, timeout: call.query.timeout) { drain = $0 }
+        let bytes = Frame.answer(id: 0, outcome: outcome).encoded()
+        return DepartureAnswer(outcome: bytes, drain: drain)
+      },
       // So `muster join --dry-run` gets the same answer from every control-plane node: only the
       // leader decides which nodes count as alive.
       answer(API.forecast) { call in

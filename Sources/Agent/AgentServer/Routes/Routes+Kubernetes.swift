@@ -54,6 +54,9 @@ extension Routes {
         agent.board.note(stated, from: id)
       },
       perform(API.withdraw) { await agent.acting.setAPIServer(isWithdrawn: $0.query.flag(.on)) },
+      answer(API.withdrawPods) { call in
+        try await PodWithdrawal(agent).withdraw(call.member.id, call.body)
+      },
       answer(API.ca) { call in
         let ca = try KubernetesFiles(agent.directory).ca()
         let key = try call.member.role == .controlPlane ? ca.privateKeyPEM : nil
@@ -109,7 +112,9 @@ extension Routes {
           if let note = KubeletRestart.note(before: change, of: await supervisor.answer) {
             report(ProgressLine(progress: note))
           }
-          try await supervisor.change(change, report: report)
+          try await supervisor.change(change, report: report) { request in
+            await PodWithdrawal(agent).withdrawOwn(request, report: report)
+          }
         }),
       progress(API.rotateCA) {
         try await CARotator(agent).rotate($0, actor: $1, report: $2)

@@ -40,6 +40,8 @@ package protocol LeaveAccess: DepartureAccess {
   func completePrograms() async throws -> [String]
   /// Throws if a client on this machine knows no other datastore than this node's.
   func requireNoDatastoreClients(to change: String) async throws
+  /// Takes this node's pods out of their Services if the cluster answers, and reports the outcome.
+  func withdrawPods(report: ProgressHandler) async
   /// Returns the cluster as hooks receive it; nil if this node has no view of it.
   func viewForHooks() async -> JSONValue?
   /// Waits for the hooks of this node's own departure.

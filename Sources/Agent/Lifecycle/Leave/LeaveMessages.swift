@@ -55,7 +55,6 @@ enum LeaveMessages {
 
   // MARK: Progress and results
 
-  static let asking = ProgressLine(progress: "ask to leave")
   static let withoutPrograms = ProgressLine(
     progress: "note: the programs for a Kubernetes of its own have not come; afterwards, see: "
       + "muster status")
@@ -63,6 +62,12 @@ enum LeaveMessages {
     progress: "give up the cluster: archive the log, make a new identity")
   static let archivingCA = ProgressLine(
     progress: "archive the Kubernetes CA: this may be the last copy of its key")
+
+  /// - Parameter limit: the time for the drain; nil if this node has no pods that end.
+  static func asking(drainingFor limit: Duration?) -> ProgressLine {
+    let pods = limit.map { "; pods that have not moved after \(formattedDuration($0)) end anyway" }
+    return ProgressLine(progress: "ask to leave" + (pods ?? ""))
+  }
 
   static func withoutConsent(_ name: String) -> ProgressLine {
     ProgressLine(
@@ -74,10 +79,12 @@ enum LeaveMessages {
     ProgressLine(progress: "note: reboot \(name) to end the containers left there")
   }
 
-  static func wasReset(archive: String?, volumes: String?) -> ProgressLine {
+  static func wasReset(archive: String?, volumes: String?, dropped: [String]) -> ProgressLine {
     let old = archive.map { " The old one's log, objects and CA are in \($0)." } ?? ""
     let kept = volumes.map { " Its volumes stay in \($0)." } ?? ""
-    return ProgressLine(output: "This node is a new, empty cluster." + old + kept)
+    let keys = dropped.map { escapedForDisplay($0) }.joined(separator: ", ")
+    let settings = dropped.isEmpty ? "" : "\nThese settings are gone with it: \(keys)"
+    return ProgressLine(output: "This node is a new, empty cluster." + old + kept + settings)
   }
 
   static func hasLeft(_ notes: [String]) -> ProgressLine {

@@ -63,7 +63,10 @@ package struct LeaveOperation: Sendable {
     intent.departed = true
     try node.intents.save(intent)
     // The API server withdraws only now, since a failure before leaves this node a member.
-    if way == .walkAway { await node.setAPIServer(isWithdrawn: true) }
+    if way == .walkAway {
+      await node.withdrawPods(report: report)
+      await node.setAPIServer(isWithdrawn: true)
+    }
     try await giveUpCluster(intent, before: before)
   }
 
@@ -136,7 +139,7 @@ package struct LeaveOperation: Sendable {
     let time = node.countdown(timeout)
     intent.limit = time.stored
     try node.intents.save(intent)
-    report(LeaveMessages.asking)
+    report(LeaveMessages.asking(drainingFor: node.hasRemovedPods ? timeout / 2 : nil))
     let request = Request(
       id: id, command: .leave(ownID), actor: intent.actor ?? actor, origin: ownID)
     switch try await verdict(on: request, within: time) {
@@ -185,7 +188,9 @@ package struct LeaveOperation: Sendable {
     while true {
       let outcome: RequestOutcome
       do {
-        outcome = try await worker.submit(request, timeout: max(time.remaining, .seconds(1)))
+        let answer = try await worker.depart(request, timeout: max(time.remaining, .seconds(1)))
+        if let drain = answer.drain { report(ProgressLine(progress: drain)) }
+        outcome = answer.0
       } catch let failure as Failure where failure.exitCode.mayPass {
         outcome = .unknown(reason: "\(failure)")
       }
@@ -215,6 +220,9 @@ package struct LeaveOperation: Sendable {
 
   private func reset(actor: String) async throws {
     try await node.requireNoDatastoreClients(to: "reset")
+    let setup = await node.runningReplica?.cluster().setup ?? KubernetesSetup()
+    let dropped = LeaveRules.settingsLostInReset(
+      setup, options: node.settings.options.firstSettings)
     let intent = LeaveIntent(
       cluster: node.file.cluster, departed: true, actor: actor, keepsCA: true,
       change: .newCluster)
@@ -222,6 +230,6 @@ package struct LeaveOperation: Sendable {
     let change = NodeChange.leave(intent, node.file, node.settings, notifiesHooks: false)
     let archive = try await node.apply(change) { _ in }
     let volumes = node.hasVolumes ? node.settings.dataDirectory.volumes : nil
-    report(LeaveMessages.wasReset(archive: archive, volumes: volumes))
+    report(LeaveMessages.wasReset(archive: archive, volumes: volumes, dropped: dropped))
   }
 }

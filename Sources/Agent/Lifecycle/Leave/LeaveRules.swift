@@ -74,4 +74,16 @@ enum LeaveRules {
     case .notLeader: .open(LeaveMessages.noLeader(for: name))
     }
   }
+
+  /// Returns the keys of the settings that an operator has changed, and that a new cluster lacks.
+  /// - Parameter options: the first settings among the agent's options, which a new cluster gets.
+  static func settingsLostInReset(_ setup: KubernetesSetup, options: [String: String]) -> [String] {
+    setup.settings.filter { key, setting in
+      guard let row = SettingTable.definition(of: key), row.setBy == nil else { return false }
+      // A restored cluster has all of the old one's settings among its first.
+      let mayBeOwn = row.new != nil || SettingKey.flag(key) != nil || key == SettingKey.cniPlugins
+      let first = mayBeOwn ? setup.firstSettings[key] : nil
+      return setting.value != options[key] ?? first ?? row.older
+    }.keys.sorted()
+  }
 }

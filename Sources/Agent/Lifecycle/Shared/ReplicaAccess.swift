@@ -37,8 +37,11 @@ package protocol ReplicaAccess: Sendable {
 package protocol WorkerLink: Sendable {
   /// The control-plane nodes that the worker knows.
   var endpoints: EndpointsAnswer { get }
-  /// Asks the leader, through any control-plane node.
-  func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome
+  /// Asks the leader for this worker's leave, through any control-plane node.
+  /// - Returns: also what became of the worker's pods.
+  func depart(_ request: Request, timeout: Duration) async throws -> (
+    RequestOutcome, drain: String?
+  )
   /// Asks any control-plane node what this worker is in the cluster.
   func ownMembership() async throws -> SelfAnswer
 }

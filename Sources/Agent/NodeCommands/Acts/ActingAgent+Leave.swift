@@ -28,9 +28,7 @@ extension ActingAgent: DepartureAccess {
     let summary =
       switch await controllers.run(&drain, for: limit, mustStop: { isStopping }) {
       case .podsLeft([]): "\(name) was drained."
-      case .podsLeft(let pods):
-        "\(name) was drained but for \(counted(pods.count, "pod")), which did not end in time: "
-          + escapedForDisplay("\(shortList(pods)).")
+      case .podsLeft(let pods): await giveUpDrain(of: name, leaving: pods, controllers)
       case .failed(let failure): "\(name) was not drained: \(failure)."
       case .interrupted: "The drain of \(name) was interrupted."
       }
@@ -38,6 +36,18 @@ extension ActingAgent: DepartureAccess {
     return DepartureDrain(summary: summary) { [drain] in
       await uncancelled { await undo(drain, of: name) }
     }
+  }
+
+  /// Takes the pods that a drain has left out of their Services, and returns a sentence about them.
+  private func giveUpDrain(of name: String, leaving pods: [String], _ controllers: ControllerGroup)
+    async -> String
+  {
+    let obstacle = await DrainPreview(agent).obstacle(of: pods, on: name)
+    var withdrawal = WithdrawalController(node: name, movesPods: false)
+    if let failure = await controllers.run(&withdrawal, for: .seconds(4)) {
+      logger.warning("the last pods of \(name) may still be in their Services: \(failure)")
+    }
+    return "\(name) was not drained in time: \(obstacle). Such pods end anyway."
   }
 
   private func undo(_ drain: DrainController, of name: String) async {
@@ -72,6 +82,10 @@ extension ActingAgent: LeaveAccess {
     try await DatastoreQueries(agent).requireNoDatastoreClients(to: change)
   }
 
+  func withdrawPods(report: ProgressHandler) async {
+    await PodWithdrawal(agent).withdrawOwn(WithdrawalRequest(movesPods: true), report: report)
+  }
+
   func viewForHooks() async -> JSONValue? { await agent.viewForHooks() }
 
   func waitForLeaveHooks(report: @escaping ProgressHandler) async throws {
@@ -95,6 +109,12 @@ extension ActingAgent: LeaveAccess {
     // The wait throws only if the task is cancelled, which means that the agent stops.
     _ = try? await agent.changed.wait {
       answer.value != nil || reportedDeparture != nil || changes.isCancelled
+    }
+    if reportedDeparture != nil, file.role == .worker {
+      // The answer says what became of the pods, and is usually a moment behind that news.
+      await TimeLimit.run(.seconds(2)) { await asking.value }
+      guard case .success(let outcome)? = answer.value else { return nil }
+      return outcome
     }
     return try answer.value?.get()
   }

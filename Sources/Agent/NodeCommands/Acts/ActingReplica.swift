@@ -53,8 +53,10 @@ struct ActingWorker: WorkerLink {
 
   var endpoints: EndpointsAnswer { worker.endpoints }
 
-  func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
-    try await worker.submit(request, timeout: timeout)
+  func depart(_ request: Request, timeout: Duration) async throws -> (
+    RequestOutcome, drain: String?
+  ) {
+    try await worker.depart(request, timeout: timeout)
   }
 
   func ownMembership() async throws -> SelfAnswer { try await worker.ask(API.membershipState) }

@@ -21,10 +21,27 @@ extension WorkerNode: WorkerAccess {
   /// Submits a request to the control plane.
   package func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
     let route = API.commands(request.encoded()).with(.timeout, timeout)
-    guard
-      case .answer(_, let outcome) = try Frame(
-        decoding: try await ask(route, timeout: timeout + .seconds(2)))
-    else { throw Failure("the control plane's answer cannot be read") }
+    return try Self.outcome(in: await ask(route, timeout: timeout + .seconds(2)))
+  }
+
+  /// Submits this worker's leave, and also returns what became of its pods.
+  package func depart(_ request: Request, timeout: Duration) async throws -> (
+    RequestOutcome, drain: String?
+  ) {
+    let route = API.depart(request.encoded()).with(.timeout, timeout)
+    do {
+      let answer = try await ask(route, timeout: timeout + .seconds(2))
+      return (try Self.outcome(in: answer.outcome), answer.drain)
+    } catch let error as APIError where error.code == .http {
+      // A server before release 0.7.0 has no such route.
+      return (try await submit(request, timeout: timeout), nil)
+    }
+  }
+
+  private static func outcome(in bytes: [UInt8]) throws -> RequestOutcome {
+    guard case .answer(_, let outcome) = try Frame(decoding: bytes) else {
+      throw Failure("the control plane's answer cannot be read")
+    }
     return outcome
   }
 

@@ -34,6 +34,11 @@ package struct PodDisruptionBudget: APIObject {
     covers(pod) && pod.isReady && status.disruptionsAllowed == 0
   }
 
+  /// Returns whether it forbids that some pods end together at present.
+  package func forbidsEnd(of pods: [Pod]) -> Bool {
+    pods.count { covers($0) && $0.isReady } > status.disruptionsAllowed ?? .max
+  }
+
   /// Returns whether it holds a pod while another one is not ready, so that waiting may help.
   package func holdsForNow(_ pod: Pod) -> Bool {
     holds(pod) && (status.currentHealthy ?? 0) < (status.expectedPods ?? 0)

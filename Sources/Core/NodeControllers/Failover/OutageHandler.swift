@@ -9,6 +9,7 @@ import VolumeRules
 
 /// What `FailoverController` does about one outage of one machine.
 struct OutageHandler: Sendable {
+  private static let nodeMessage = "muster found the machine down"
   private static let hookInterval = Duration.seconds(30)
   /// The time between two rounds of deletions, without and with a fence.
   private static let replacementInterval = Duration.seconds(10)
@@ -55,7 +56,7 @@ struct OutageHandler: Sendable {
     // The taint comes first if it can, or the new pods might be given the same node.
     var awaitsTaint = false
     if let node = nodes[member.name] {
-      let failure = markUnreachable(node, &pass)
+      let failure = pass.markUnreachable(node, because: Self.nodeMessage)
       awaitsTaint = !node.has(.unreachable) && failure == nil
     }
     divertTraffic(from: pods, &pass)
@@ -87,7 +88,7 @@ struct OutageHandler: Sendable {
       let failure = pass.update(node, to: "fence the Node \(member.name)") { $0.add(.outOfService) }
       isTainted = node.has(.outOfService)
       isTaintFailing = failure != nil
-      markUnreachable(node, &pass)
+      pass.markUnreachable(node, because: Self.nodeMessage)
     }
     divertTraffic(from: pods, &pass)
     guard isTainted || isTaintFailing else { return }
@@ -136,46 +137,15 @@ struct OutageHandler: Sendable {
 
   // MARK: Traffic
 
-  /// The condition comes first, since Kubernetes removes that taint from a Node that is Ready.
-  @discardableResult
-  private func markUnreachable(_ node: Node, _ pass: inout ControllerPass) -> ChangeFailure? {
-    guard node.status.conditions.ready?.status != "Unknown" else {
-      return pass.update(node, to: "taint the Node \(node.fullName)") { $0.add(.unreachable) }
-    }
-    let time = pass.situation.wallTime.rfc3339
-    return pass.updateStatus(of: node, to: "mark the Node \(node.fullName) as down") {
-      $0.status.conditions.setReady(
-        "Unknown", reason: "NodeStatusUnknown", message: "muster found the machine down", at: time)
-    }
-  }
-
   private mutating func divertTraffic(from pods: ObjectList<Pod>, _ pass: inout ControllerPass) {
     let ready = pods.filter(\.isReady)
-    for pod in ready {
-      let time = pass.situation.wallTime.rfc3339
-      pass.updateStatus(of: pod, to: "mark the pod \(pod.fullName) as not ready") {
-        $0.status.conditions.setReady("False", reason: "NodeDown", at: time)
-      }
-    }
+    pass.markUnready(ready, reason: "NodeDown")
     // Kubernetes's controller of EndpointSlices does the rest, but may have run on that machine.
     isDiverted = isDiverted && ready.isEmpty
     guard pass.situation.isLeading, !isDiverted || pass.now < graceEnd,
       let slices = pass.list(EndpointSlice.allOfPods)
     else { return }
-    let outdated = slices.filter { $0.endpoints.contains(where: leadsHere) }
-    for slice in outdated {
-      pass.update(slice, to: "take \(member.name) out of the EndpointSlice \(slice.fullName)") {
-        for place in slice.endpoints.indices where leadsHere(slice.endpoints[place]) {
-          $0.endpoints[place].conditions["ready"] = false
-          $0.endpoints[place].conditions["serving"] = false
-        }
-      }
-    }
-    isDiverted = outdated.isEmpty && ready.isEmpty
-  }
-
-  private func leadsHere(_ endpoint: EndpointSlice.Endpoint) -> Bool {
-    endpoint.nodeName == member.name && endpoint.conditions["serving"] != false
+    isDiverted = pass.withdrawEndpoints(on: member.name, from: slices) && ready.isEmpty
   }
 
   // MARK: What needs the operator

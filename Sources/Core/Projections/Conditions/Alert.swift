@@ -52,6 +52,19 @@ package struct Alert: Codable, Hashable, Sendable {
     self.fix = fix
   }
 
+  /// Returns the alert of a node on which an operator has stopped Kubernetes.
+  package static func stopped(on node: String) -> Alert {
+    Alert(
+      .components, of: node, text: "Kubernetes was stopped on \(node)",
+      fix: "on \(node): muster start")
+  }
+
+  /// Returns whether it is that alert, also as a worker or an earlier release sends it.
+  func saysStopped(_ node: String) -> Bool {
+    let sentence = Self.stopped(on: node).text
+    return text == sentence || text == "\(sentence)\(Self.senderMark)\(node))"
+  }
+
   /// Returns whether it is the failure of one of some conditions.
   package func isOne(of ids: ConditionID...) -> Bool { ids.contains { $0.name == condition } }
 

@@ -121,6 +121,8 @@ extension FakeNode: LeaveAccess {
     try calls.local("\(name) looks for clients") {}
   }
 
+  func withdrawPods(report: ProgressHandler) async {}
+
   func viewForHooks() async -> JSONValue? { nil }
 
   func waitForLeaveHooks(report: @escaping ProgressHandler) async throws {

@@ -64,8 +64,10 @@ struct FakeWorker: WorkerLink {
 
   var endpoints: EndpointsAnswer { EndpointsAnswer(node.log.cluster) }
 
-  func submit(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
-    try await node.askLeader(request, timeout: timeout)
+  func depart(_ request: Request, timeout: Duration) async throws -> (
+    RequestOutcome, drain: String?
+  ) {
+    (try await node.askLeader(request, timeout: timeout), "\(node.name) was drained.")
   }
 
   func ownMembership() async throws -> SelfAnswer { node.log.membership(of: node) }
