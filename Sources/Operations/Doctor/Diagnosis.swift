@@ -146,9 +146,9 @@ struct DoctorCheck: Sendable {
 
   /// All checks, in the order in which they are listed. The datastore matters most.
   static let all =
-    datastore + system + directory + log + identity + alerts + network + openPorts + clock + disk
-    + availability + maintenance + tokens + proxy + kubernetes + components + probes + hooks
-    + backups
+    datastore + system + directory + log + identity + alerts + network + openPorts + bootFirewall
+    + clock + disk + availability + maintenance + tokens + proxy + kubernetes + components + probes
+    + hooks + backups
 }
 
 extension Diagnosis {

@@ -53,6 +53,10 @@ struct DoctorFactCollector: Sendable {
     async let backup = askAgent(API.backup)
     let hasPods = hasSocket && facts.ownHost?.isLoopback == false
     async let firewalls = hasPods ? FirewallFacts.ofMachine() : []
+    let hasSystemd = facts.hasServiceManager
+    // Only root can have nft check a file.
+    let isOwnMachine = facts.user == 0 && facts.ownHost?.isLoopback == false
+    async let bootFirewall = isOwnMachine ? BootFirewall.ofMachine(hasSystemd: hasSystemd) : .init()
     if facts.isControlPlane {
       (facts.log, facts.state) =
         await TimeLimit.runBlocking(.milliseconds(1500), for: "the log") { readLog() }
@@ -77,6 +81,7 @@ struct DoctorFactCollector: Sendable {
     checkOptions(&facts, running: await options)
     facts.backup = await backup
     facts.firewalls = await firewalls
+    facts.bootFirewall = await bootFirewall
     if facts.suspectsFirewall {
       facts.firewalls = await FirewallFacts.watched(since: facts.firewalls)
     }

@@ -216,6 +216,7 @@ struct DoctorFacts: Sendable {
 
   /// One for each family. None without an agent, and on loopback, where pods have no network.
   var firewalls: [FirewallFacts] = []
+  var bootFirewall = BootFirewall()
 
   /// The alerts of all running nodes. They are not in the log.
   var alerts: [Alert] { ((agentStatus?.alerts ?? []) + peers.flatMap(\.alerts)).distinct }

@@ -195,6 +195,12 @@ extension DoctorTests {
     DoctorCase("NET-05", .warn) { $0.peers[1].datastoreProblem = .init(text: "another key") },
     DoctorCase("NET-07", .fail) { $0.peers[0].returnPathProblem = "n1 is not reachable from n2" },
     DoctorCase("NET-08", .warn) { $0.firewalls = [FirewallTests.openPorts] },
+    DoctorCase("NET-09", .fail) { $0.bootFirewall.files = .value([SavedFirewallTests.mixed]) },
+    DoctorCase("NET-09", .warn) {
+      let file = SavedFirewall(path: "/a", format: .nftables, text: "table ip kube-proxy {\n}")
+      $0.bootFirewall.files = .value([file])
+    },
+    DoctorCase("NET-10", .fail) { $0.bootFirewall.failedUnits = .value(["nftables.service"]) },
     DoctorCase("CLK-01", .fail) { $0.now = Timestamp(milliseconds: 0) },
     DoctorCase("CLK-01", .warn) { $0.now = now - .seconds(11) },
     DoctorCase("CLK-02", .warn) { $0.peers[0].clockOffset = .milliseconds(-1010) },
