@@ -35,6 +35,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--seeds", type=int, nargs="+", default=[1, 2], metavar="N", help="one walk for each (default: 1 2)")
     add("--steps", type=int, default=10, metavar="N", help="the length of each walk (default: 10)")
     add("--machines", type=int, default=4, choices=range(1, 5), help="at most so many machines (default: 4)")
+    add("--servers", type=int, default=1, metavar="N", help="machines join as servers until there are N (default: 1)")
+    add("--proxy-mode", choices=["iptables", "nftables"], default="iptables", help="the mode of kube-proxy")
+    add("--first", nargs="+", default=[], choices=STEPS, metavar="STEP", help="draw these steps as soon as possible")
     add("--play", nargs="+", choices=STEPS, metavar="STEP", help=f"play these steps, out of: {', '.join(STEPS)}")
 
 

@@ -80,6 +80,12 @@ class LawTests(unittest.TestCase):
         self.assertIsNone(laws.silent_interruption("web", answers[: laws.GAP_LIMIT], note, "web"))
         self.assertTrue(laws.silent_interruption("web", answers, note, "web"))
 
+    def test_two_replicas_may_fail_only_in_an_excused_period(self):
+        answers = [Answer(9), Answer(10, "refused"), Answer(70, "refused"), Answer(71)]
+        self.assertIsNone(laws.unexcused_failures("web", answers, [(10, 70)]))
+        self.assertTrue(laws.unexcused_failures("web", answers, [(10, 69)]))
+        self.assertTrue(laws.unexcused_failures("web", answers[:2], []))
+
     def test_single_good_answers_end_no_outage(self):
         flapping = [Answer(time, "refused" if time % 2 else "") for time in range(40)]
         self.assertEqual(laws.broken_since(flapping), 1)

@@ -5,6 +5,8 @@ After each step, the operator types what muster advises, and this must hold:
   - No line that the application acknowledged is lost, unless a command said so first or a disk was destroyed.
   - Its volume never has two writers.
   - An orderly command interrupts it only if the command said so first.
+  - With a replica elsewhere, `muster stop` fails no request, and a power cut only those of the next 15 s.
+  - After a flush or a reload of the firewalls, requests fail for at most 60 s.
   - If it does not work, `muster health` fails within 30 s and names the cause.
   - The advice leads to a healthy cluster, and after --wait-available a node can be lost.
 """
@@ -47,7 +49,8 @@ def test_random_walk(seed: int, package: Path, console: Console, pytestconfig: p
     add_traefik()
     machines.share(package)
     machines.desk()
-    world, deck = World(seed, options.machines, console), Deck(seed)
+    world = World(seed, options.machines, console, options.proxy_mode, options.servers)
+    deck = Deck(seed, options.first)
     taken: list[str] = []
     try:
         world.found(release)
@@ -67,8 +70,11 @@ def test_random_walk(seed: int, package: Path, console: Console, pytestconfig: p
             world.judge()
     except (LabError, Violation):
         steps = f"--play {' '.join(taken or options.play)}" if options.play else f"--steps {len(taken)}"
+        if options.first:
+            steps += f" --first {' '.join(options.first)}"
+        cluster = f"--machines {options.machines} --servers {options.servers} --proxy-mode {options.proxy_mode}"
         print(f"seed {seed} failed after {' '.join(taken) or 'its start'}. To repeat it:")
-        print(f"pytest {__file__} -s --seeds {seed} --machines {options.machines} {steps}")
+        print(f"pytest {__file__} -s --seeds {seed} {cluster} {steps}")
         world.describe()
         raise
     finally:

@@ -1,7 +1,7 @@
 """The kinds of steps, and the order in which a walk draws them."""
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from support.walk.world import World
@@ -39,9 +39,10 @@ def step(*commands: str, copies: int = 1, needs: Callable[[World], object] = lam
 class Deck:
     """Steps in a shuffled order, so that a long walk misses none."""
 
-    def __init__(self, seed: int) -> None:
+    def __init__(self, seed: int, first: Sequence[str] = ()) -> None:
+        """The steps in `first` lie on top."""
         self.random = random.Random(seed)
-        self.cards: list[Step] = []
+        self.cards = [STEPS[name] for name in self.random.sample(first, len(first))]
 
     def draw(self, world: World) -> Step:
         """Returns the first step that is possible. The others wait, also when the deck is refilled."""

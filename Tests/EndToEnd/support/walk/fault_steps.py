@@ -2,8 +2,9 @@
 
 import json
 
-from machines import LabError, Machine, wait_until
+from machines import DESK, LabError, Machine, wait_until
 
+from support.walk import laws
 from support.walk.change_steps import any_setting
 from support.walk.console import KILLED, ask
 from support.walk.deck import step
@@ -26,13 +27,42 @@ def lose(world: World, machine: Machine) -> None:
     world.away.add(machine)
 
 
+def can_lose_server(world: World) -> bool:
+    return len(world.voters) >= 3 and len(world.servers) >= 2
+
+
+def cut_power(world: World, machine: Machine) -> None:
+    """If the cluster and a web pod outlast that, requests may fail only for the first seconds."""
+    if (machine not in world.voters or can_lose_server(world)) and world.hosts_of("web") != {machine.name}:
+        world.type(world.server(), "muster status --wait-available")
+        world.guard_web()
+        world.excuse_failures(laws.POWER_CUT_LIMIT)
+    lose(world, machine)
+    machine.power_off()
+
+
 @step(copies=3)
 def power_cut(world: World) -> None:
     """A machine loses power."""
-    lose(world, machine := victim(world))
-    machine.power_off()
+    world.spread_web()
+    cut_power(world, victim(world))
     world.endure(world.random.choice(DURATIONS))
     world.away.clear()
+
+
+@step("set", "unset", copies=2, needs=can_lose_server)
+def set_without_server(world: World) -> None:
+    """A registry's mirror is set while a server is off. The server has it after its return."""
+    world.spread_web()
+    cut_power(world, machine := world.random.choice(world.servers))
+    world.endure(laws.POWER_CUT_LIMIT)
+    host = f"r{world.random.randrange(10**6)}.test"
+    world.type(world.server(), f"muster set registry.{host}=http://{DESK}:5000")
+    world.away.clear()
+    world.settle()
+    search = f"find /var/lib/muster -path '*/registries/{host}/hosts.toml' | grep ."
+    wait_until(f"the mirror on {machine.name}", lambda: ask(machine, search).code == 0, seconds=60, pause=1)
+    world.type(machine, f"muster unset registry.{host}")
 
 
 @step()
@@ -59,7 +89,7 @@ def kill_agent(world: World) -> None:
     world.type(world.random.choice(world.members()), "systemctl kill --signal KILL --kill-whom main muster")
 
 
-@step(copies=2, needs=lambda world: len(world.voters) >= 3 and len(world.servers) >= 2)
+@step(copies=2, needs=can_lose_server)
 def lose_node_after_wait(world: World) -> None:
     """An agent restarts, perhaps without its objects. Once --wait-available returns, another voter dies."""
     restarted, lost = world.random.sample(world.voters, 2)
@@ -74,7 +104,7 @@ def lose_node_after_wait(world: World) -> None:
     world.away.clear()
 
 
-@step("fence", needs=lambda world: len(world.voters) >= 3 and len(world.servers) >= 2)
+@step("fence", needs=can_lose_server)
 def fence(world: World) -> None:
     """A machine is switched off and fenced, and comes back."""
     lose(world, machine := world.random.choice(world.nodes))

@@ -15,6 +15,9 @@ GOOD_RUN = 10
 # A line that announces a gap while pods wait for their next probe, and the seconds that it allows.
 GAP_WARNING = "unready until their next probe"
 GAP_LIMIT = 60
+# The seconds for which requests to two replicas may fail: after a power cut, and after a write to a firewall.
+POWER_CUT_LIMIT = 15
+RELOAD_LIMIT = 60
 
 
 class Violation(Exception):
@@ -84,6 +87,15 @@ def silent_interruption(
         return None
     what = f"{len(failed)} requests to {part} failed in {seconds:.0f} s ({failed[-1].error})"
     return f"{what}, and no command said so first"
+
+
+def unexcused_failures(part: str, answers: Sequence[Answer], excuses: Sequence[tuple[float, float]]) -> str | None:
+    """`excuses` are the periods in which requests may fail."""
+    failed = [each for each in answers if each.error and not any(start <= each.time <= end for start, end in excuses)]
+    if not failed:
+        return None
+    seconds = failed[-1].time - failed[0].time
+    return f"{len(failed)} requests to {part} failed in {seconds:.0f} s ({failed[-1].error}), despite its two replicas"
 
 
 def unnoticed_outage(

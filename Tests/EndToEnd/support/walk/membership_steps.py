@@ -23,6 +23,8 @@ def admit(world: World, machine: Machine, role: str, options: str = "") -> None:
 
 
 def any_role(world: World) -> str:
+    if len(world.servers) < world.least_servers:
+        return "control-plane"
     return world.random.choices(list(JOIN_OPTIONS), [5, 3, 1])[0]
 
 
@@ -91,12 +93,13 @@ def maintenance(world: World) -> None:
 
 @step("stop", "start", copies=2)
 def stop(world: World) -> None:
-    """Kubernetes and the pods are stopped on a node. A part without a pod there goes on."""
+    """Kubernetes and the pods are stopped on a node. A part with a pod elsewhere goes on."""
+    world.spread_web()
     machine = world.random.choice(world.nodes)
     world.cause = machine.name
-    world.interrupted = {
-        pod["metadata"]["labels"]["app"] for pod in world.pods() if pod["spec"]["nodeName"] == machine.name
-    }
+    world.interrupted = {part for part in world.customer.answers if world.hosts_of(part) == {machine.name}}
+    if "web" not in world.interrupted:
+        world.guard_web()
     stopped = world.type(machine, "muster stop")
     if machine in world.servers and len(world.servers) > 1:
         world.type(machine, "muster kubectl get nodes")

@@ -15,6 +15,7 @@ from support.walk import laws
 from support.walk.advice import Advice, advice_in
 from support.walk.console import Console, Result, ask
 from support.walk.customer import ADDRESS, INGRESS, Customer, signatures
+from support.walk.customer import PATIENCE as REQUEST_LIMIT
 from support.walk.laws import Report, Violation
 
 APPLICATION = Path(__file__).with_name("shop.yaml").read_text()
@@ -27,8 +28,10 @@ LOSS_WARNING = r"data of default/data"
 
 
 class World:
-    def __init__(self, seed: int, size: int, console: Console) -> None:
-        """`size` is the largest number of machines."""
+    def __init__(self, seed: int, size: int, console: Console, proxy_mode: str, least_servers: int) -> None:
+        """`size` is the largest number of machines. They join as servers while there are fewer than `least_servers`."""
+        self.proxy_mode = proxy_mode
+        self.least_servers = least_servers
         self.random = random.Random(seed)
         self.console = console
         self.machines = [Machine(f"n{number + 1}") for number in range(size)]
@@ -48,6 +51,9 @@ class World:
         # The parts of the application that this step may interrupt without a word: it is a fault, or meant to.
         self.interrupted: set[str] = set()
         self.may_lose_data = False
+        # From this moment on, a request to the web pods may fail only in one of these periods.
+        self.guarded_since: float | None = None
+        self.excuses: list[tuple[float, float]] = []
 
     def members(self, *roles: str) -> list[Machine]:
         return [each for each in self.machines if each in self.roles and (not roles or self.roles[each] in roles)]
@@ -75,6 +81,25 @@ class World:
     def expect_outage(self, cause: str = "") -> None:
         self.cause = cause
         self.interrupted = set(self.customer.answers)
+
+    def guard_web(self) -> None:
+        """Forbids even one failed request to the web pods for the rest of the step, whatever a command says."""
+        self.guarded_since = time.monotonic()
+
+    def excuse_failures(self, seconds: float) -> None:
+        """Allows them for some time. That includes the request that is under way."""
+        now = time.monotonic()
+        self.excuses.append((now - REQUEST_LIMIT, now + (seconds if JUDGES_SECONDS else PATIENCE)))
+
+    def hosts_of(self, part: str) -> set[str]:
+        return {pod["spec"]["nodeName"] for pod in self.pods() if pod["metadata"]["labels"]["app"] == part}
+
+    def spread_web(self) -> None:
+        """If both web pods share a node, has the scheduler place one anew. It prefers another node."""
+        if len(self.nodes) > 1 and len(self.hosts_of("web")) == 1:
+            pod = next(pod for pod in self.pods() if pod["metadata"]["labels"]["app"] == "web")
+            self.type(self.server(), f"muster kubectl delete pod {pod['metadata']['name']}")
+            self.settle()
 
     def type(
         self, machine: Machine, command: str, stdin: str = "", allow: Collection[int] = (), limit: float = 900
@@ -114,6 +139,8 @@ class World:
         self.unpack(first)
         self.type(first, f"muster init --version {release} --from {mirror.ADDRESS}")
         self.type(first, f"muster set registry.docker.io=http://{DESK}:5000 load-balancer-pool={ADDRESS}-{INGRESS}")
+        if self.proxy_mode != "iptables":
+            self.type(first, f"muster set kube-proxy.proxy-mode={self.proxy_mode}")
         self.roles[first] = "control-plane"
         self.deploy()
 
@@ -254,5 +281,10 @@ class World:
                 warning = f"default/{part}" + (f"|{LOSS_WARNING}" if part == "writer" else "")
                 gap = laws.GAP_LIMIT if JUDGES_SECONDS else PATIENCE
                 violations.append(laws.silent_interruption(part, recent, self.console.said, warning, gap))
+        if self.guarded_since is not None:
+            guarded = [answer for answer in self.customer.answers["web"] if answer.time >= self.guarded_since]
+            violations.append(laws.unexcused_failures("web", guarded, self.excuses))
+            failed = sum(bool(answer.error) for answer in guarded)
+            self.console.show(f"{failed} of {len(guarded)} guarded requests to web failed")
         if any(violations):
             raise Violation("; ".join(filter(None, violations)))
