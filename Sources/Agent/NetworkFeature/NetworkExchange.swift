@@ -2,14 +2,17 @@ import AgentAPI
 import Membership
 import Platform
 import PodNetwork
+import Projections
 
-/// What the keeper of the pods' network, the follower of the ranges and the probe tell each other.
+/// What the keepers of the network, the follower of the ranges and the probes tell each other.
 final class NetworkExchange: Sendable {
   /// What the probe asks of the keeper.
   struct ProbeRequests {
     /// Whether to compare everything with the kernel now.
     var repair = false
     var mtu: Int?
+    /// The sandboxes whose hostPorts are dead.
+    var brokenSandboxes: Set<String> = []
   }
 
   /// The changes of the nodes' ranges on their way to one network.
@@ -36,6 +39,20 @@ final class NetworkExchange: Sendable {
   let probeRequests = Shared(ProbeRequests())
   /// A copy of `networks` while the probes' port is open.
   let answering = Shared<[ProbedNetwork]>([])
+
+  /// The probes that find a Service dead, and a signal that grows when they change.
+  private let findersOfDeadServices = Shared<Set<ConditionID>>([])
+  let deadServiceChanges = VersionSignal()
+
+  var hasDeadService: Bool { !findersOfDeadServices.value.isEmpty }
+
+  /// Notes whether a probe has a lasting failure that the rules of kube-proxy may explain.
+  func note(hasDeadService: Bool, by probe: ConditionID) {
+    let isNews = findersOfDeadServices.withLock {
+      hasDeadService ? $0.insert(probe).inserted : $0.remove(probe) != nil
+    }
+    if isNews { deadServiceChanges.raise() }
+  }
 
   /// Returns whether the probes of a node should get through to this one.
   func answers(_ node: ProbingNode) -> Bool {

@@ -91,9 +91,9 @@ struct NetworkKeeper: Keeper {
   {
     if network == nil {
       pass.again(after: Self.obstacleInterval)
-      if let obstacle = try await NodeNetwork.obstacle(spec.plugins, in: directory) {
-        return obstacle
-      }
+      let obstacle = try await NodeNetwork.obstacle(
+        spec.plugins, needsIptables: spec.needsIptables, in: directory)
+      if let obstacle { return obstacle }
       let new = try NodeNetwork(spec, of: node, in: cluster, directory)
       network = new
       notices = RouteNotices(isIPv6: components.node.isIPv6)
@@ -104,6 +104,7 @@ struct NetworkKeeper: Keeper {
 
     let probeRequests = shared.probeRequests.replace(by: NetworkExchange.ProbeRequests())
     if let mtu = probeRequests.mtu { network?.limitPackets(to: mtu) }
+    network?.rewriteHostPorts(of: probeRequests.brokenSandboxes)
     if takeNotices() || probeRequests.repair { nextRepair = .zero }
     while let change = shared.feed.value?.pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() })
     {

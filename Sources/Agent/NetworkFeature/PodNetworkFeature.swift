@@ -35,12 +35,14 @@ package struct PodNetworkFeature: AgentFeature {
       PolicyKeeper(
         components: components, firewall: KernelPolicyFirewall(components.node.directory),
         policy: policy, starting: starting, publish: policies.publish),
+      ServiceRulesKeeper(components: components, shared: shared),
     ] + probes(of: id, beside: components)
   }
 
   /// Returns the keepers that find out whether pods work on this node.
   private func probes(of id: NodeID, beside components: any ComponentAccess) -> [any Keeper] {
     let machine = SystemProbeSender(in: nil, clock: agent.clock)
+    let pod = SystemProbeSender(in: ProbeNamespaces.pod, clock: agent.clock)
     let pods = WaitingPods(
       on: components.node.name, kubernetes: agent.kubernetesAsKubelet, clock: agent.clock,
       logger: agent.logger)
@@ -49,13 +51,14 @@ package struct PodNetworkFeature: AgentFeature {
         probeTargets: { await components.probeTargets }, waitingPods: pods.withoutSandbox,
         endWatch: pods.stop, signals: [components.readiness]),
       PodNetworkProbe(
-        components: components, calls: calls,
-        pod: SystemProbeSender(in: ProbeNamespaces.pod, clock: agent.clock), machine: machine,
+        components: components, calls: calls, pod: pod, machine: machine,
         ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine),
         balancers: LocalLoadBalancers(agent),
         loadBalancerProbe: LoadBalancerProbe(
           name: components.node.name,
           outside: SystemProbeSender(in: ProbeNamespaces.outside, clock: agent.clock))),
+      ServiceProbe(
+        components: components, shared: shared, addresses: ClusterAddressWatch(agent), pod: pod),
     ]
     // A worker calls no kubelets.
     guard let node = try? agent.controlPlane("try members") else { return own }

@@ -28,6 +28,7 @@ package struct AgentAccess: NodeAccess {
   package var kubernetes: KubernetesClient { agent.kubernetes }
   package var kubernetesAsNode: KubernetesClient { agent.kubernetesAsNode }
   package var kubernetesAsKubelet: KubernetesClient { agent.kubernetesAsKubelet }
+  package var kubernetesAsKubeProxy: KubernetesClient { agent.kubernetesAsKubeProxy }
   package var otherServers: [NodeAddress] { Random.shuffled(agent.otherServers) }
   package var caller: any StreamingCaller { agent.client }
 

@@ -44,7 +44,11 @@ struct NodeProvisioner: NodeOperation {
     {
       values[SettingKey.cniPlugins] = try store.plugins?.description
     }
-    if try await !canConnectPods(with: set) { values[AddOn.network.rawValue] = "off" }
+    if try await !canConnectPods(with: set) {
+      values[AddOn.network.rawValue] = "off"
+    } else if try await IptablesSupport.obstacle() != nil {
+      values[ProxyMode.key] = ProxyMode.nftables
+    }
     if set.digests[Component.dns.rawValue] == nil { values[AddOn.dns.rawValue] = "off" }
     return values
   }
@@ -53,7 +57,7 @@ struct NodeProvisioner: NodeOperation {
     // A node on loopback shares its machine.
     guard !settings.address.isLoopback else { return false }
     let plugins = try await NetworkPlugins.of(store.path(of: set), isManaged: true)
-    return try await NodeNetwork.obstacle(plugins, in: directory) == nil
+    return try await NodeNetwork.obstacle(plugins, needsIptables: false, in: directory) == nil
   }
 
   /// Gets all that this node needs in a cluster, before it asks to join.
@@ -74,7 +78,10 @@ struct NodeProvisioner: NodeOperation {
         if set.digests[Component.containerd.rawValue] != nil { plugins = NetworkPlugins() }
         plugins.source = set.digests["ptp"] == nil ? nil : store.path(of: set)
       }
-      if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
+      let needsIptables = ProxyMode.needsIptables(answer.proxyMode)
+      if let why = try await NodeNetwork.obstacle(
+        plugins, needsIptables: needsIptables, in: directory)
+      {
         throw Failure("cannot join a cluster with muster's network: \(why)", .refused)
       }
     }

@@ -27,7 +27,13 @@ extension RunningNode {
 
   /// Calls Kubernetes as this node's kubelet.
   package var kubernetesAsKubelet: KubernetesClient {
-    KubernetesClient(HTTPTransport(nodeConnection, asKubeletOf: file.name, servers: apiServers))
+    KubernetesClient(
+      HTTPTransport(nodeConnection, as: .kubelet(node: file.name), servers: apiServers))
+  }
+
+  /// Calls Kubernetes as kube-proxy.
+  package var kubernetesAsKubeProxy: KubernetesClient {
+    KubernetesClient(HTTPTransport(nodeConnection, as: .kubeProxy, servers: apiServers))
   }
 
   /// Returns this node's proxy, which finds a server also while the node's own has withdrawn.

@@ -25,7 +25,6 @@ struct ComponentPlan: Sendable {
 
   static let defaultRuntime = "/run/containerd/containerd.sock"
   private static let metricsFlag = "containerd"
-  private static let modeFlag = "proxy-mode"
 
   /// - Parameter minor: the minor version of the component.
   init(
@@ -63,7 +62,7 @@ struct ComponentPlan: Sendable {
   var decisiveFlags: ComponentFlags {
     var decisive = flags
     if component == .kubelet, !chosen.has(Self.metricsFlag) { decisive.remove(Self.metricsFlag) }
-    if component == .proxy, !chosen.has(Self.modeFlag) { decisive.remove(Self.modeFlag) }
+    if component == .proxy, !chosen.has(ProxyMode.flag) { decisive.remove(ProxyMode.flag) }
     return decisive
   }
 
@@ -244,7 +243,7 @@ struct ComponentPlan: Sendable {
       "healthz-bind-address": "\(node.listen.bracketed):10256",
       "metrics-bind-address": "\(node.loopback.bracketed):10249",
       // Kubernetes plans to change its default, and warns about that from 1.37 on.
-      Self.modeFlag: "iptables",
+      ProxyMode.flag: ProxyMode.usual,
     ]
   }
 

@@ -30,6 +30,10 @@ package struct NetworkRequirements: Sendable {
   package var hasPolicies: Bool { records.has(.networkPolicy) }
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
+  private var needsIptables: Bool {
+    ProxyMode.needsIptables(records.settings(of: .proxy)[ProxyMode.key])
+  }
+
   /// Returns the network to set up; nil unless it is wanted and has a range.
   package func spec() async throws -> NetworkSpec? {
     let settings = records.settings(of: .kubelet)
@@ -41,13 +45,16 @@ package struct NetworkRequirements: Sendable {
     spec.hasPolicies = hasPolicies
     spec.hasProbes = hasProbes
     spec.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }
+    spec.needsIptables = needsIptables
     return spec
   }
 
   /// Throws why this machine cannot have muster's network.
   func requirePossible(in directory: DataDirectory) async throws {
     let plugins = try await NetworkPlugins.of(programDirectory, isManaged: isManaged)
-    if let why = try await NodeNetwork.obstacle(plugins, in: directory) {
+    if let why = try await NodeNetwork.obstacle(
+      plugins, needsIptables: needsIptables, in: directory)
+    {
       throw Failure(why, .refused)
     }
   }

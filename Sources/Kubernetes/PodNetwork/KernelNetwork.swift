@@ -56,7 +56,7 @@ enum KernelNetwork {
   }
 
   /// Leaves out notices before and after the JSON.
-  private static func json(in text: String) -> [UInt8] {
+  static func json(in text: String) -> [UInt8] {
     let lines = text.split(separator: "\n").filter { $0.first?.isLetter == false }
     return Array(lines.joined().utf8)
   }

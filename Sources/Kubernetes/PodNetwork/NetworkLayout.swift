@@ -222,7 +222,7 @@ package struct NetworkLayout: Equatable, Sendable {
 
   /// Returns the plugins that the container runtime calls for each pod.
   /// - Parameter prefix: what their names begin with.
-  func plugins(mtu: Int, prefix: String) -> [JSONValue] {
+  func plugins(mtu: Int, prefix: String, hasIptables: Bool = true) -> [JSONValue] {
     let subnets = ranges[number].map { range -> JSONValue in
       // The last address is the probes'. With IPv4, host-local leaves it out by itself.
       guard case .ipv6(let high, let low) = range.last else { return [["subnet": "\(range)"]] }
@@ -236,10 +236,13 @@ package struct NetworkLayout: Equatable, Sendable {
       "type": "\(prefix)host-local", "dataDir": .string(Self.leases), "ranges": .array(subnets),
       "routes": .array(routes),
     ]
-    return [
-      ["type": "\(prefix)ptp", "mtu": .number(mtu), "ipam": addresses],
-      ["type": "\(prefix)portmap", "capabilities": ["portMappings": true]],
-    ]
+    let capabilities: JSONValue = ["portMappings": true]
+    // By itself, portmap takes iptables wherever that program is installed.
+    let portmap: JSONValue =
+      hasIptables
+      ? ["type": "\(prefix)portmap", "capabilities": capabilities]
+      : ["type": "\(prefix)portmap", "capabilities": capabilities, "backend": "nftables"]
+    return [["type": "\(prefix)ptp", "mtu": .number(mtu), "ipam": addresses], portmap]
   }
 
   static let leases = "/run/muster/addresses"

@@ -5,10 +5,11 @@ import Platform
 
 extension NodeNetwork {
   /// Returns why this machine cannot have the network, and what to do; nil if it can.
+  /// - Parameter needsIptables: false if kube-proxy has the mode `nftables`, or may still get it.
   /// - Throws: if that cannot be found out.
-  package static func obstacle(_ plugins: NetworkPlugins, in directory: DataDirectory) async throws
-    -> String?
-  {
+  package static func obstacle(
+    _ plugins: NetworkPlugins, needsIptables: Bool, in directory: DataDirectory
+  ) async throws -> String? {
     if let rival = try await plugins.rival() {
       return "another network plugin has \(rival). Remove that plugin and its file"
     }
@@ -25,25 +26,7 @@ extension NodeNetwork {
       return nil
     }
     if let why = try await tunnelObstacle() { return why }
-    return try await firewallObstacle()
-  }
-
-  /// Tries a rule like those of kube-proxy, in a network namespace that ends with the trial.
-  private static func firewallObstacle() async throws -> String? {
-    let rule = "-A POSTROUTING -m comment --comment muster -m conntrack --ctstate NEW -j MASQUERADE"
-    let trial = try await LocalMachine.attempt(
-      ["unshare", "--net", "iptables", "--wait", "-t", "nat"]
-        + rule.split(separator: " ").map(String.init))
-    guard trial.code != 0 else { return nil }
-    let signs = ["missing kernel module", "No chain/target/match", "do you need to insmod"]
-    guard signs.contains(where: { trial.errors.firstRange(of: $0) != nil }) else {
-      throw trial.failure(of: "iptables")
-    }
-    let advice =
-      PackageInstaller.current == .dnf
-      ? "Run: dnf install kernel-modules-extra-$(uname -r)"
-      : "Install the modules of the running kernel, or reboot if it was upgraded"
-    return "the kernel lacks modules for iptables (\(trial.summary)). \(advice)"
+    return needsIptables ? try await IptablesSupport.obstacle() : nil
   }
 
   private static func tunnelObstacle() async throws -> String? {
@@ -77,6 +60,7 @@ extension NodeNetwork {
       { try await Firewalld.close(record?.firewalld ?? []) },
       (record?.plugins ?? NetworkPlugins()).remove,
       { try await KernelNetwork.run("nft", ["table inet muster", "delete table inet muster"]) },
+      { if record?.hasPortTable == true { try await HostPorts.removeTables() } },
       removeTunnel,
       { try await removeRoutes(isIPv6: false) },
       { if try await KernelSettings.hasIPv6() { try await removeRoutes(isIPv6: true) } },

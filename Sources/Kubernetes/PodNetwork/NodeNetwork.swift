@@ -17,6 +17,8 @@ package struct NetworkSpec: Equatable, Sendable {
   package var hasPolicies: Bool = false
   package var hasProbes: Bool = false
   package var mtu: Int?
+  /// False if kube-proxy has the mode `nftables`.
+  package var needsIptables: Bool = true
 
   package init(_ ranges: PodRanges, alwaysTunnels: Bool, plugins: NetworkPlugins) {
     self.ranges = ranges
@@ -36,6 +38,8 @@ package struct NodeNetwork: Sendable {
     var pathMTU: Int?
     /// What firewalld was asked for.
     var firewalld: [[String]]?
+    /// Whether portmap was ever told to use a table of nftables.
+    var hasPortTable: Bool?
   }
 
   private let directory: DataDirectory
@@ -51,6 +55,10 @@ package struct NodeNetwork: Sendable {
   package private(set) var conflict: String?
   /// The address of a tunnel that an earlier start of the agent has made.
   private var inheritedAddress: Host?
+  /// Whether iptables works on this kernel; nil until the first repair.
+  private var knownIptables: Bool?
+  /// The sandboxes whose hostPorts the next repair writes anew.
+  private var brokenSandboxes: Set<String> = []
 
   /// The node's address among the pods; nil until it has one. A repair that fails leaves it as it
   /// is, also the first one after a restart of the agent.
@@ -68,7 +76,8 @@ package struct NodeNetwork: Sendable {
     let known = saved?.cluster == cluster ? saved : nil
     record = Record(
       cluster: cluster, plugins: spec.plugins, table: known?.table ?? RangeTable(),
-      pathMTU: spec.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld)
+      pathMTU: spec.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld,
+      hasPortTable: saved?.hasPortTable)
     if let own, try LocalMachine.device(NetworkLayout.device) != nil {
       let earlier = NetworkLayout(own, in: spec.ranges, alwaysTunnels: spec.alwaysTunnels)
       inheritedAddress = earlier?.addresses[0]
@@ -86,6 +95,11 @@ package struct NodeNetwork: Sendable {
 
   /// Has the next repair keep the pods' packets to a size.
   package mutating func limitPackets(to size: Int) { record.pathMTU = size }
+
+  /// Has the next repair write the rules for the hostPorts of some sandboxes anew.
+  package mutating func rewriteHostPorts(of sandboxes: Set<String>) {
+    brokenSandboxes.formUnion(sandboxes)
+  }
 
   static func path(in directory: DataDirectory) -> String {
     directory.components + "/network.json"
@@ -131,14 +145,19 @@ package struct NodeNetwork: Sendable {
     let isNew = new != layout
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
+    let hasIptables = try await findIptables()
     var found: [NetworkEntry]
-    do { found = try await repairFirewall(new, isNew: isNew) } catch
+    do { found = try await repairTable(new, isNew: isNew) } catch
       where KernelNetwork.lacksSupport(error)
     {
       throw Failure(
         "\(error). The kernel \(try await KernelSettings.release()) lacks a part of nftables: "
           + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
     }
+    // The other repairs wait neither for iptables, whose tables an operator can make unreadable,
+    // nor for the probes.
+    var failure: (any Error)?
+    do { if hasIptables { try await repairExceptions(new) } } catch { failure = error }
     let newSizes = PacketSizes(
       fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: spec.mtu)
     // Until the end, so that a repair that fails is made in full again.
@@ -152,7 +171,7 @@ package struct NodeNetwork: Sendable {
       found += try await KernelNetwork.routes(isIPv6: range.isIPv6)
     }
     try await spec.plugins.install(
-      new.plugins(mtu: newSizes.pods, prefix: spec.plugins.prefix),
+      new.plugins(mtu: newSizes.pods, prefix: spec.plugins.prefix, hasIptables: hasIptables),
       withPolicies: spec.hasPolicies, directory)
     let wanted = Set(entries.keys)
     let missing = wanted.subtracting(isResized ? found.filter { !$0.isRoute } : found)
@@ -161,18 +180,25 @@ package struct NodeNetwork: Sendable {
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     for range in spec.services { try await KernelNetwork.routeServices(range) }
     let ranges = spec.ranges[new.number]
-    // The other repairs do not wait for the probes.
-    var probeFailure: (any Error)?
     do {
       try await repairProbePlaces(in: ranges, mtu: newSizes.pods, isNew: isNew || isResized)
       sizes = newSizes
     } catch {
-      probeFailure = error
+      failure = failure ?? error
     }
     try await openFirewalld(link: link?.ifname)
     if !ranges[0].isIPv6 { try await checkRoutes(as: new.number) }
-    try await HostPorts.restore(with: spec.plugins)
-    if let probeFailure { throw probeFailure }
+    let hostPorts = HostPorts(plugins: spec.plugins, ranges: ranges, hasIptables: hasIptables)
+    try await hostPorts.restore(rewriting: brokenSandboxes)
+    brokenSandboxes = []
+    if let failure { throw failure }
+  }
+
+  private mutating func findIptables() async throws -> Bool {
+    if spec.needsIptables { return true }
+    if knownIptables == nil { knownIptables = try await IptablesSupport.obstacle() == nil }
+    if knownIptables == false { record.hasPortTable = true }
+    return knownIptables == true
   }
 
   private func repairProbePlaces(in ranges: [AddressRange], mtu: Int, isNew: Bool) async throws {
@@ -219,11 +245,14 @@ package struct NodeNetwork: Sendable {
     try save()
   }
 
-  /// Returns the members that it has.
-  private func repairFirewall(_ layout: NetworkLayout, isNew: Bool) async throws -> [NetworkEntry] {
+  private func repairExceptions(_ layout: NetworkLayout) async throws {
     for range in spec.ranges.whole {
       try await KernelNetwork.setExceptions(layout.exceptions(for: range), isIPv6: range.isIPv6)
     }
+  }
+
+  /// Returns the members that it has.
+  private func repairTable(_ layout: NetworkLayout, isNew: Bool) async throws -> [NetworkEntry] {
     if !isNew, let (members, rules) = try await KernelNetwork.table(),
       rules == layout.chains.flatMap(\.rules).count
     {

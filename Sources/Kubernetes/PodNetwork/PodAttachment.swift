@@ -13,6 +13,8 @@ struct PodAttachment: Decodable {
       case `protocol` = "Protocol"
       case hostIP = "HostIP"
     }
+
+    func applies(toIPv6 isIPv6: Bool) -> Bool { hostIP.isEmpty || hostIP.contains(":") == isIPv6 }
   }
   struct Arguments: Codable { var portMappings: [Mapping]? }
   struct Result: Codable {
@@ -34,7 +36,16 @@ struct PodAttachment: Decodable {
   var capabilityArgs: Arguments?
   var result: Result
 
-  var hasPorts: Bool { capabilityArgs?.portMappings?.isEmpty == false }
+  /// Returns whether it has a hostPort in a family.
+  func hasPorts(isIPv6: Bool) -> Bool {
+    result.ips.contains { $0.address.contains(":") == isIPv6 }
+      && capabilityArgs?.portMappings?.contains { $0.applies(toIPv6: isIPv6) } == true
+  }
+
+  /// Returns those of some pods that have hostPorts.
+  static func withPorts(among ids: Set<String>) async throws -> [PodAttachment] {
+    try await read(ids, having: #""HostPort":"#)
+  }
 
   /// Returns the ids of the pods that have an address, by that address.
   static func running() async throws -> [String: String] {

@@ -91,6 +91,8 @@ package struct JoinAnswer: Codable, Sendable {
   /// In a dry run: the cluster's `ProgramSet`, and whether it has muster's network.
   package var programs: String?
   package var hasNetwork: Bool?
+  /// In a dry run: the cluster's setting for kube-proxy's mode; nil if it has none.
+  package var proxyMode: String?
 
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, name: String, endpoints: EndpointsAnswer,

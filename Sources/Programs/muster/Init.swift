@@ -193,8 +193,12 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     if let rival = try await plugins.rival() {
       return Terminal.note("note: muster's network stays off, since another plugin has \(rival)")
     }
-    if let why = try await NodeNetwork.obstacle(plugins, in: agent.directory) {
+    if let why = try await NodeNetwork.obstacle(plugins, needsIptables: false, in: agent.directory)
+    {
       throw Failure("nothing was changed: \(why)", .refused)
+    }
+    if try await IptablesSupport.obstacle() != nil {
+      Terminal.note("note: the kernel lacks modules for iptables, so kube-proxy will use nftables")
     }
   }
 

@@ -1,7 +1,5 @@
 """Pods reach one another, whatever happens to the routes, the rules and the switch."""
 
-import json
-
 import pytest
 from cluster import PAIR, TWO_WORKERS, Cluster
 from machines import Machine
@@ -48,22 +46,6 @@ def test_routes_and_tunnel(cluster: Cluster) -> None:
     for machine in cluster.servers:
         machine.plug()
     cluster.wait_until_whole(server)
-
-
-@pytest.mark.shape(PAIR)
-def test_host_port(cluster: Cluster) -> None:
-    """A hostPort comes back after all rules of the firewall were flushed."""
-    server, worker = cluster.machines[0], cluster.worker
-    container = {"name": "front", "ports": [{"containerPort": 80, "hostPort": 8081}]}
-    spec = {"nodeName": worker.name, "terminationGracePeriodSeconds": 0, "containers": [container]}
-    options = f"--image busybox:lab --override-type strategic --overrides '{json.dumps({'spec': spec})}'"
-    server.shell(f"muster kubectl run front {options} -- httpd -f -p 80 -h /etc")
-    fetch = f"curl --silent --max-time 2 {worker.address}:8081/hostname"
-    expect("a hostPort answers", Machine("desk"), fetch, "front")
-    worker.shell("nft flush ruleset")
-    expect("it answers again after a flush", Machine("desk"), fetch, "front")
-    server.shell("muster kubectl delete pod front")
-    require_health(server)
 
 
 @pytest.mark.shape(PAIR)

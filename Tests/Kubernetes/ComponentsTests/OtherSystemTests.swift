@@ -26,11 +26,15 @@ final class OtherSystemTests: Sendable {
 
   deinit { try? directory.removeTree(directory.path) }
 
-  private func networkObstacle(on machine: ScriptedMachine) async throws -> String? {
+  private func networkObstacle(on machine: ScriptedMachine, needsIptables: Bool = true) async throws
+    -> String?
+  {
     var plugins = NetworkPlugins()
     plugins.source = ""
     plugins.configurations = directory.path + "/none"
-    return try await machine.use { try await NodeNetwork.obstacle(plugins, in: directory) }
+    return try await machine.use {
+      try await NodeNetwork.obstacle(plugins, needsIptables: needsIptables, in: directory)
+    }
   }
 
   /// Returns a machine with dnf, on which iptables fails with some words.
@@ -53,12 +57,14 @@ final class OtherSystemTests: Sendable {
   }
 
   @Test(
-    "A kernel without the extensions of iptables is refused, and no other error is taken for that")
+    "A kernel without the extensions of iptables is refused unless the mode is nftables")
   func extensions() async throws {
     let lacking = rocky(
       iptables: "Warning: Extension comment revision 0 not supported, missing kernel module?")
     #expect(
       try await networkObstacle(on: lacking)?.contains("dnf install kernel-modules-extra") == true)
+    #expect(try await networkObstacle(on: lacking, needsIptables: false) == nil)
+    // No other error is taken for that.
     let words = await failure {
       _ = try await networkObstacle(on: rocky(iptables: "out of memory"))
     }

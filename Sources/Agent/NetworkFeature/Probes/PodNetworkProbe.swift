@@ -48,6 +48,7 @@ struct PodNetworkProbe: Keeper {
 
   func stop() async {
     shared.answering.replace(by: [])
+    shared.note(hasDeadService: false, by: condition)
     balancers.stop()
   }
 
@@ -57,6 +58,9 @@ struct PodNetworkProbe: Keeper {
     state.wantsRepair = false
     defer {
       pass.report(state.ledger, as: condition, isWaiting: isWaiting)
+      let failedSteps = state.ledger.alerts.map { ProbeOutcome.failed($0).failedStep }
+      shared.note(
+        hasDeadService: failedSteps.contains { $0 == .service || $0 == .visitor }, by: condition)
       if probeTargets == nil { pass.skip() }
       pass.again(after: state.ledger.nextInterval(isWaiting: isWaiting))
     }
@@ -152,7 +156,10 @@ struct PodNetworkProbe: Keeper {
     }
     guard let size else { return }
     logger.warning("the way to other nodes loses larger packets, so pods now send \(size) bytes")
-    shared.probeRequests.replace(by: NetworkExchange.ProbeRequests(repair: true, mtu: size))
+    shared.probeRequests.withLock { requests in
+      requests.repair = true
+      requests.mtu = size
+    }
   }
 
   private func carryOut(_ decision: TunnelAttempt.Decision, as own: NodeRange) async {

@@ -22,6 +22,11 @@ package protocol ComponentAccess: Sendable {
   var wantedTarballs: [String: Tarball]? { get async }
   /// The last known value of the setting `trash-gives-way`.
   var trashGivesWay: Bool { get async }
+  /// The id of kube-proxy's process; nil while a restart would not have it write its rules.
+  var kubeProxyProcess: Int32? { get async }
+
+  /// Begins a restart of kube-proxy, which then writes all its rules anew.
+  func restartKubeProxy() async
 }
 
 extension Supervisor: ComponentAccess {}

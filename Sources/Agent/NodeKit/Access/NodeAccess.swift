@@ -30,6 +30,8 @@ package protocol NodeAccess: Sendable {
   var kubernetesAsNode: KubernetesClient { get }
   /// Has the rights of this node's kubelet.
   var kubernetesAsKubelet: KubernetesClient { get }
+  /// Has the rights of kube-proxy.
+  var kubernetesAsKubeProxy: KubernetesClient { get }
 
   /// Returns this control-plane node, or throws why `verb` is impossible here.
   func controlPlane(_ verb: String) throws -> any ControlPlaneAccess

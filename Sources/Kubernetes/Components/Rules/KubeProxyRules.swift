@@ -127,6 +127,21 @@ extension Supervisor {
   /// Whether kube-proxy has a process here. Some network plugins replace it.
   package var runsKubeProxy: Bool { states[.proxy]?.process != nil }
 
+  /// The id of that process while a restart would have it write all its rules: it has finished its
+  /// start, and the node reaches an API server.
+  package var kubeProxyProcess: Int32? {
+    get async {
+      guard await host.reachesAPIServer(), let state = states[.proxy] else { return nil }
+      return state.verdict == .starting || state.mustRestart ? nil : state.process?.pid
+    }
+  }
+
+  /// Has the next round restart kube-proxy. Its rules stay meanwhile.
+  package func restartKubeProxy() {
+    states[.proxy]?.mustRestart = true
+    wake()
+  }
+
   /// Whether the addresses of Services lead to their pods here. True if muster runs no kube-proxy.
   package var forwardsServices: Bool {
     !runs(.proxy) || rules.kubeProxy.hasWrittenRules || states[.proxy]?.verdict == .stable

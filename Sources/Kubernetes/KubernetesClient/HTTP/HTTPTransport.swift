@@ -13,19 +13,25 @@ package struct HTTPTransport: APITransport {
   private static let bodyLimit = Duration.seconds(30)
   private static let largestBody = 64 << 20
 
+  /// A component of a node, with whose rights the node may act.
+  package enum Identity: Sendable {
+    case kubelet(node: String)
+    case kubeProxy
+  }
+
   private let connection: APIConnection
-  private let kubelet: String?
+  private let identity: Identity?
   private let servers: @Sendable () async -> [Address]
 
   /// - Parameters:
-  ///   - kubelet: the name of the node whose kubelet to act as.
+  ///   - identity: nil for that of the connection.
   ///   - servers: returns where API servers or a proxy to them are, the best first.
   package init(
-    _ connection: APIConnection, asKubeletOf kubelet: String? = nil,
+    _ connection: APIConnection, as identity: Identity? = nil,
     servers: @escaping @Sendable () async -> [Address]
   ) {
     self.connection = connection
-    self.kubelet = kubelet
+    self.identity = identity
     self.servers = servers
   }
 
@@ -84,9 +90,12 @@ package struct HTTPTransport: APITransport {
     message.method = HTTPMethod(rawValue: request.method.rawValue)
     message.headers.add(
       name: "accept", value: request.acceptedType)
-    if let kubelet {
-      message.headers.add(name: "impersonate-user", value: "system:node:\(kubelet)")
+    switch identity {
+    case .kubelet(let node):
+      message.headers.add(name: "impersonate-user", value: "system:node:\(node)")
       message.headers.add(name: "impersonate-group", value: "system:nodes")
+    case .kubeProxy: message.headers.add(name: "impersonate-user", value: "system:kube-proxy")
+    case nil: break
     }
     if let body = request.body {
       let type = request.method == .patch ? "application/merge-patch+json" : "application/json"

@@ -19,6 +19,8 @@ final class FakeComponents: ComponentAccess {
   let imageImporter: (any ImageImporter)?
   let trashGivesWay = true
   let triesNetwork = Shared(false)
+  /// The id of kube-proxy's process, which grows with each restart.
+  let kubeProxy = Shared<Int32?>(1)
   private let settings = Shared<[String: String]?>([:])
 
   init(_ directory: DataDirectory = DataDirectory("/nowhere"), importer: (any ImageImporter)? = nil)
@@ -37,6 +39,8 @@ final class FakeComponents: ComponentAccess {
   }
 
   var probeTargets: ProbeTargets? { ProbeTargets(hasNetwork: triesNetwork.value) }
+  var kubeProxyProcess: Int32? { kubeProxy.value }
+  func restartKubeProxy() { kubeProxy.withLock { $0 = $0.map { $0 + 1 } } }
   var wantedTarballs: [String: Tarball]? { settings.value.map(Tarball.all) }
 
   var networkRequirements: NetworkRequirements {

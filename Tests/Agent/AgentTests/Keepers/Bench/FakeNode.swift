@@ -58,6 +58,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   var kubernetes: KubernetesClient { KubernetesClient(api) }
   var kubernetesAsNode: KubernetesClient { kubernetes }
   var kubernetesAsKubelet: KubernetesClient { kubernetes }
+  var kubernetesAsKubeProxy: KubernetesClient { kubernetes }
   var worker: (any WorkerAccess)? { self }
   var caller: any StreamingCaller { self }
   var objects: any DatastoreAccess { self }

@@ -61,6 +61,10 @@ extension FakePrograms {
       self[fact] = input.contains("{") ? input : nil
       return ""
     }
+    if words.last == "tables" {
+      let handle = self["nat handle"] ?? "1"
+      return #"{"nftables": [{"table": {"family": "ip", "name": "nat", "handle": \#(handle)}}]}"#
+    }
     guard let table = self[words.contains("--json") ? "network table" : "policy table"] else {
       throw Failure("No such file or directory")
     }

@@ -1,0 +1,64 @@
+import Platform
+import Projections
+import Testing
+
+@testable import NetworkFeature
+
+@Suite("Restarts of kube-proxy for its rules", .timeLimit(.minutes(5)))
+struct ServiceRulesKeeperTests {
+  private let shared = NetworkExchange()
+
+  private func withKeeper(_ body: (FakeNode, KeeperBench) async -> Void) async throws {
+    try await FakeNode.with { node in
+      let keeper = ServiceRulesKeeper(components: node.components, shared: shared)
+      let bench = KeeperBench([keeper], clock: node.machine.clock)
+      await bench.pass(.seconds(10))
+      await body(node, bench)
+    }
+  }
+
+  private func restarts(on node: FakeNode) -> Int32? {
+    node.components.kubeProxy.value.map { $0 - 1 }
+  }
+
+  @Test("Each reload of the firewall causes one")
+  func reload() async throws {
+    try await withKeeper { node, bench in
+      for count: Int32 in 1...2 {
+        node.machine.facts.withLock { $0["nat handle"] = "\(count + 1)" }
+        await bench.pass(.seconds(6))
+        #expect(restarts(on: node) == count && shared.probeRequests.value.repair)
+        await bench.pass(.seconds(60))
+        #expect(restarts(on: node) == count && bench.alerts == [])
+      }
+    }
+  }
+
+  @Test("A reload while the API is away causes one once it is back")
+  func withoutAPI() async throws {
+    try await withKeeper { node, bench in
+      node.components.kubeProxy.replace(by: nil)
+      node.machine.facts.withLock { $0["nat handle"] = "2" }
+      await bench.pass(.seconds(60))
+      node.components.kubeProxy.replace(by: 1)
+      await bench.pass(.seconds(6))
+      #expect(restarts(on: node) == 1)
+    }
+  }
+
+  @Test("A Service that no restart cures causes ever fewer, and the next fault one at once")
+  func pacing() async throws {
+    try await withKeeper { node, bench in
+      shared.note(hasDeadService: true, by: "probe")
+      await bench.pass(.seconds(1))
+      #expect(restarts(on: node) == 1)
+      await bench.pass(.seconds(600))
+      #expect(restarts(on: node) == 5)
+      for isDead in [false, true] {
+        shared.note(hasDeadService: isDead, by: "probe")
+        await bench.pass(.seconds(1))
+      }
+      #expect(restarts(on: node) == 6)
+    }
+  }
+}

@@ -1,0 +1,103 @@
+"""Services and hostPorts come back after foreign writes to the firewall, and a saved firewall loads at a boot."""
+
+import json
+import re
+import time
+
+import pytest
+from cluster import PAIR, Cluster
+from machines import Machine, wait_until
+from support.checks import expect, require, require_in_time
+from support.nodes import require_health
+
+REPAIR_LIMIT = 60
+SAVE = "iptables-save >/root/rules.v4; (echo flush ruleset; nft list ruleset) >/root/rules.nft"
+FLUSH_HOST_PORTS = "iptables -t nat -S | sed -n 's/^-N CNI-DN-/-F CNI-DN-/p' | xargs -L1 iptables -t nat"
+# For each mode of kube-proxy, what an operator may do with rules that were saved before a pod was replaced.
+WRITES = {
+    "iptables": [
+        "iptables-restore /root/rules.v4",
+        # These leave the tables in place, so only a trial finds them.
+        "iptables-restore --noflush /root/rules.v4",
+        "iptables -t nat -F",
+        FLUSH_HOST_PORTS,
+        "nft flush ruleset",
+    ],
+    "nftables": ["nft -f /root/rules.nft", "nft flush table ip kube-proxy", "nft flush ruleset"],
+}
+CLOSED = """
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: closed}
+spec: {podSelector: {matchLabels: {run: front}}, policyTypes: [Ingress]}
+"""
+
+
+def start_front(server: Machine, worker: Machine) -> None:
+    """Starts a pod with a hostPort, in place of the earlier one."""
+    container = {"name": "front", "ports": [{"containerPort": 80, "hostPort": 8081}]}
+    spec = {"nodeName": worker.name, "terminationGracePeriodSeconds": 1, "containers": [container]}
+    options = f"--image busybox:lab --override-type strategic --overrides '{json.dumps({'spec': spec})}'"
+    server.shell("muster kubectl delete pod front --ignore-not-found")
+    server.shell(f"muster kubectl run front {options} -- httpd -f -p 80 -h /etc")
+
+
+def answers(worker: Machine) -> bool:
+    """Whether the pod answers at its hostPort and at its LoadBalancer."""
+    fetches = [f"curl --silent --fail --max-time 1 {worker.address}:{port}/hostname" for port in (8081, 8090)]
+    return Machine("desk").attempt(" && ".join(fetches))[0] == 0
+
+
+def kube_proxy(machine: Machine) -> str:
+    return machine.shell("systemctl show --property MainPID muster-kube-proxy")
+
+
+@pytest.mark.shape(PAIR)
+@pytest.mark.parametrize("mode", WRITES)
+def test_foreign_writes(cluster: Cluster, mode: str) -> None:
+    """A Service and a hostPort answer within a minute of each write. A pod that is closed on purpose is no fault."""
+    server, worker = cluster.machines[0], cluster.worker
+    cluster.type(server, f"muster set kube-proxy.proxy-mode={mode}")
+    start_front(server, worker)
+    server.shell("muster kubectl expose pod front --type LoadBalancer --port 8090 --target-port 80")
+    wait_until("the first pod", lambda: answers(worker), pause=1)
+    worker.shell(SAVE)
+    start_front(server, worker)
+    wait_until("the second pod", lambda: answers(worker), pause=1)
+    for write in WRITES[mode]:
+        worker.shell(write)
+        began = time.monotonic()
+        require(f"this breaks something: {write}", not answers(worker))
+        wait_until("the repair", lambda: answers(worker), pause=1)
+        require_in_time("until both answer", time.monotonic() - began, REPAIR_LIMIT)
+        require_health(server)
+
+    before = [kube_proxy(each) for each in cluster.machines]
+    server.shell("muster kubectl create -f -", stdin=CLOSED)
+    wait_until("the policy", lambda: not answers(worker), pause=1)
+    # Twice as long as a dead Service takes to count.
+    end = time.monotonic() + 40
+    while time.monotonic() < end:
+        server.shell("muster health; sleep 2")
+    require("a closed pod restarts no kube-proxy", before == [kube_proxy(each) for each in cluster.machines])
+    server.shell("muster kubectl delete networkpolicy/closed service/front pod/front")
+
+
+@pytest.mark.shape(PAIR)
+def test_saved_firewall(cluster: Cluster) -> None:
+    """The doctor names a saved ruleset that will not load, and a unit that has failed. Its cure works."""
+    worker = cluster.worker
+    chain = "add chain inet own input { type filter hook input priority 10; }"
+    worker.shell(f"nft 'add table inet own; {chain}; add rule inet own input tcp dport 23 drop'")
+    worker.shell("(echo flush ruleset; nft list ruleset) >/etc/nftables.conf; systemctl enable nftables; sync")
+    expect("the doctor warns", worker, "muster doctor --check NET-09", "loads no rule of /etc/nftables.conf", code=1)
+    worker.power_off()
+    worker.boot()
+    doctor = "muster doctor --check NET-10"
+    expect("the doctor names the unit", worker, doctor, "nftables.service failed", code=1)
+    (cure,) = re.findall(r"fix: (.*)", worker.attempt(doctor)[1])
+    cluster.type(worker, cure)
+    expect("the operator's rule is back", worker, "nft list table inet own", "tcp dport 23 drop")
+    expect("the file is clean", worker, "muster doctor --all --check NET-09", "no rules of Kubernetes")
+    cluster.wait_until_whole(cluster.machines[0])
+    worker.shell("systemctl disable nftables; nft delete table inet own")
