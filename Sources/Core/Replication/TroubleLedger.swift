@@ -43,7 +43,7 @@ struct TroubleLedger: Sendable {
     for open in state.troubles.open where entries[open.trouble.key] == nil {
       entries[open.trouble.key] = Entry(trouble: open.trouble, failingTime: Trouble.delay)
     }
-    let current = state.troubles.limited(failing, at: now.wall)
+    let current = state.recordable(failing, at: now.wall)
     for trouble in current { noteFailure(trouble, for: step) }
     let failingKeys = Set(current.map(\.key))
     for (key, entry) in entries where !failingKeys.contains(key) {

@@ -83,6 +83,7 @@ extension PackedWriter {
       out.put(occurrence.key.condition)
       out.put(occurrence.key.subject)
       out.put(occurrence.time)
+      out.put(occurrence.isNewFailure)
     }
   }
 }
@@ -98,7 +99,8 @@ extension PackedReader {
     }
     var recent: [TroubleState.Occurrence] = []
     for _ in 0..<(try count()) {
-      recent.append(.init(Trouble.Key(try text(), of: try text()), at: try time()))
+      let key = Trouble.Key(try text(), of: try text())
+      recent.append(.init(key, at: try time(), isNewFailure: try flag()))
     }
     return TroubleState(open: open, recent: recent)
   }

@@ -71,6 +71,49 @@ struct TroubleTests {
     #expect(conditions.contains(stalled(harness)))
   }
 
+  @Test("Updates and planned work do not make a failure a summary, and are bounded by themselves")
+  func otherOccurrences() throws {
+    var harness = try upgraded()
+    func fail(as states: Fitness...) throws -> Bool {
+      var trouble = stalled(harness)
+      for fitness in states {
+        trouble.fitness = fitness
+        try harness.submit(.recordTrouble(.began(trouble)))
+      }
+      let open = try #require(harness.cluster.troubles[trouble.key]).trouble
+      try harness.submit(.recordTrouble(.ended(open, at: harness.now)))
+      return open.isSummary
+    }
+    try harness.submit(.enterMaintenance(.init(target: "n3", duration: nil)))
+    for _ in 0..<20 { #expect(try !fail(as: .silent)) }
+    try harness.submit(.exitMaintenance("n3"))
+    for _ in 0..<10 { #expect(try !fail(as: .stalled, .slow, .behind)) }
+    #expect(try fail(as: .stalled))
+    try harness.submit(.enterMaintenance(.init(target: "n3", duration: nil)))
+    for _ in 51..<TroubleState.occurrenceLimit { #expect(try !fail(as: .silent)) }
+    #expect(try fail(as: .silent))
+  }
+
+  @Test("Planned work on many workers leaves room for a worker that dies")
+  func plannedSubjects() throws {
+    var harness = try upgraded()
+    func failing(_ n: Int) -> [Trouble] {
+      let troubles = [Trouble.worker, "probe"].map {
+        Trouble(.init($0, of: "n\(n)"), node: NodeID(UInt64(n)), cause: "off", since: harness.now)
+      }
+      return harness.cluster.recordable(troubles, at: harness.now)
+    }
+    for n in 4...20 { try harness.join(n, .worker) }
+    for n in 4...19 {
+      try harness.submit(.enterMaintenance(.init(target: "n\(n)", duration: nil)))
+      for trouble in failing(n) { try harness.submit(.recordTrouble(.began(trouble))) }
+    }
+    let open = harness.cluster.troubles.open.map(\.trouble)
+    #expect(open.filter(\.isPlanned) == open)
+    #expect(open.filter(\.isSummary).map(\.key) == [.init("probe", of: Trouble.many)])
+    #expect(failing(20).map(\.key.subject) == ["n20", "n20"])
+  }
+
   @Test("A node's notes end with a summary, until the hour is over")
   func notes() throws {
     var harness = try upgraded()

@@ -65,7 +65,7 @@ struct CheckpointTests {
       setup: fullSetup,
       troubles: TroubleState(
         open: [OpenTrouble(Samples.trouble, at: 9)],
-        recent: [.init(Samples.trouble.key, at: time)]),
+        recent: [.init(Samples.trouble.key, at: time, isNewFailure: true)]),
       eventFormat: 2,
       lastIndex: 1 << 40, lastTime: time, endpointIndex: 9,
       recentCommands: RecentCommands(

@@ -16,9 +16,9 @@ extension Cluster {
   package func troubleEvent(for request: TroubleEvent, at time: Timestamp) -> TroubleEvent? {
     var trouble = request.trouble
     let open = troubles[trouble.key]?.trouble
-    let repeats = troubles.occurrences(inHourBefore: time).count { $0.key == trouble.key }
     trouble.isPlanned = isPlanned(trouble)
-    if repeats >= TroubleState.repeatLimit { trouble.isSummary = true }
+    let allowance = troubles.allowance(for: trouble, at: time)
+    if allowance <= 0 { trouble.isSummary = true }
     switch (request, open) {
     case (.began, nil): return .began(trouble)
     case (.began, let open?):
@@ -30,8 +30,18 @@ extension Cluster {
       return .began(trouble)
     case (.ended(_, let end), let open?): return .ended(open, at: max(end, open.since))
     case (.ended(_, let end), nil):
-      return trouble.isNote && repeats <= TroubleState.repeatLimit ? .ended(trouble, at: end) : nil
+      return trouble.isNote && allowance >= 0 ? .ended(trouble, at: end) : nil
     }
+  }
+
+  /// Returns what the log has room for, of all that fails now.
+  package func recordable(_ failing: [Trouble], at time: Timestamp) -> [Trouble] {
+    let marked = failing.map { trouble in
+      var marked = trouble
+      marked.isPlanned = isPlanned(trouble)
+      return marked
+    }
+    return troubles.limited(marked, at: time)
   }
 
   /// Returns whether an operator's work explains a trouble.

@@ -30,6 +30,8 @@ package struct Trouble: Hashable, Sendable {
   package static let writes: String = "writes"
   /// A note: the node ran without a leader.
   package static let noLeader: String = "no-leader"
+  /// A note: the node had no leader, and was stopped in order within `shutdownTime`.
+  package static let stoppedLast: String = "stopped-last"
   /// A note: the node was stopped in order.
   package static let stopped: String = "stopped"
   /// A note: the node was killed, or lost its power. `since` is only the last sign of life.
@@ -42,6 +44,8 @@ package struct Trouble: Hashable, Sendable {
 
   /// How long something fails before it is recorded.
   package static let delay: Duration = .seconds(10)
+  /// How long an operator may take to shut all machines down, one after another.
+  package static let shutdownTime: Duration = .seconds(600)
   /// The release that began to record trouble.
   package static let firstRelease: String = "0.7.0"
 
@@ -75,7 +79,12 @@ package struct Trouble: Hashable, Sendable {
 
   /// Whether it is a node's own account of a time in which nothing could be recorded. Such a note
   /// is recorded afterwards, and only as its end.
-  package var isNote: Bool { [Self.noLeader, Self.stopped, Self.crashed].contains(key.condition) }
+  package var isNote: Bool {
+    [Self.noLeader, Self.stoppedLast, Self.stopped, Self.crashed].contains(key.condition)
+  }
+
+  /// Whether nobody meant it to happen.
+  var isFailure: Bool { !isPlanned && ![Self.stopped, Self.stoppedLast].contains(key.condition) }
 
   /// The same without free text. The subject stays if it is no object's name and no address.
   fileprivate var redacted: Trouble {
