@@ -35,8 +35,28 @@ package struct HookDirectory: Sendable {
   }
 
   /// Reads the directory. Without one, there are no programs.
-  package init(_ directory: DataDirectory) {
-    let hooksPath = directory.hooks
+  package init(_ directory: DataDirectory) { self.init(path: directory.hooks) }
+
+  /// Reads the programs for incidents. They have a directory of their own, since the hooks of
+  /// earlier releases do not expect that trigger.
+  init(incidentsOf directory: DataDirectory) {
+    if let refusal = Self(directory).refusal {
+      self.init(refusal: refusal)
+    } else {
+      self.init(path: Self.incidentPath(directory))
+    }
+  }
+
+  /// Returns whether the directory of the programs for incidents exists.
+  static func existsForIncidents(_ directory: DataDirectory) -> Bool {
+    directory.exists(incidentPath(directory))
+  }
+
+  private static func incidentPath(_ directory: DataDirectory) -> String {
+    directory.hooks + "/incident.d"
+  }
+
+  private init(path hooksPath: String) {
     guard let info = FileStatus(hooksPath) else { return }
     guard info.kind == .directory else {
       refusal = "\(hooksPath) is not a folder (symbolic links are not followed)"

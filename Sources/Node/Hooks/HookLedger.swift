@@ -14,7 +14,7 @@ package struct HookLedger: Codable, Equatable, Sendable {
   /// The last event whose hooks have all run. Nil on a worker, and before the first event: then
   /// hooks start with the next one.
   package var handled: UInt64?
-  /// The event after which the hooks began to follow this log. Earlier incidents are not theirs.
+  /// The event after which there have been hooks for incidents. Earlier incidents are not theirs.
   var since: UInt64?
   /// The list of API servers that a worker's hooks know.
   package var list: EndpointsAnswer?

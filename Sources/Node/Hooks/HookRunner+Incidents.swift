@@ -18,7 +18,7 @@ struct IncidentRun {
 }
 
 extension HookRunner {
-  /// The index after which this server has had hooks; nil if it has none.
+  /// The index after which this server has had hooks for incidents; nil if it has none.
   package var startIndex: UInt64? { state.withLock { $0.ledger?.since } }
 
   /// Runs the hook `incident`, and throws unless all programs succeed.
@@ -44,7 +44,7 @@ extension HookRunner {
   /// Runs the programs for a message that waits.
   func runWaitingIncident() async {
     guard var run = state.withLock({ $0.incident }), run.result == nil else { return }
-    let hooks = HookDirectory(directory)
+    let hooks = HookDirectory(incidentsOf: directory)
     var problem = hooks.refusal
     // A broken program must not keep the message from a later one.
     for program in hooks.programs where !run.done.contains(program.name) {

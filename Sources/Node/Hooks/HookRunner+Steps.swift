@@ -27,7 +27,9 @@ extension HookRunner {
     var reader = HookReader()
     while !mustEnd {
       await updateLedger(source, context)
-      _ = update { $0.since = $0.since ?? $0.handled }
+      _ = update {
+        $0.since = HookDirectory.existsForIncidents(directory) ? $0.since ?? $0.handled : nil
+      }
       await observeQuorum(source, context)
       await runWaitingIncident()
       if await runStoredTrigger() { continue }

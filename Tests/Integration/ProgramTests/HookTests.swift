@@ -11,8 +11,9 @@ extension Node {
     let files = FileManager.default
     try files.createDirectory(
       atPath: data, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+    let target = URL(filePath: hooksDirectory + "/" + name)
     try files.createDirectory(
-      atPath: hooksDirectory, withIntermediateDirectories: true,
+      atPath: target.deletingLastPathComponent().path, withIntermediateDirectories: true,
       attributes: [.posixPermissions: 0o700]
     )
     let text = """
@@ -26,10 +27,10 @@ extension Node {
 
       """
     // Renamed into place, because the agent may read it at any moment.
-    let path = directory.appendingPathComponent("\(self.name)-\(name).new").path
+    let path = directory.appendingPathComponent("\(self.name)-\(target.lastPathComponent).new").path
     try text.write(toFile: path, atomically: true, encoding: .utf8)
     try files.setAttributes([.posixPermissions: mode], ofItemAtPath: path)
-    _ = rename(path, hooksDirectory + "/" + name)
+    _ = rename(path, target.path)
   }
 
   /// The content of hooks.json.

@@ -87,13 +87,15 @@ extension ProgramInTrouble {
         let receiver = try await Receiver(in: sandbox)
         try await nodes[0].succeed("set", "notify.to=\(receiver.url)")
         for node in nodes {
-          try node.addHook("10-a")
+          try node.addHook("10-old")
+          try node.addHook("incident.d/10-new")
           try await node.waitForHooks()
         }
         nodes[0].kill()
         nodes[2].kill()
         try await eventually("the news", within: .seconds(120)) {
-          receiver.messages.count > 1 && nodes[1].finishedHooks.contains { $0.contains("incident") }
+          receiver.messages.count > 1
+            && nodes[1].finishedHooks.contains { $0.contains("10-new incident") }
         }
         #expect(receiver.messages[1].sender == "n2")
         #expect(receiver.messages[1].message.contains("no answer from n1 and n3"))
@@ -115,6 +117,7 @@ extension ProgramInTrouble {
         #expect(receiver.messages.prefix(3).map(\.state) == ["test", "no-quorum", "ended"])
         let id = try #require(receiver.messages[2].id)
         #expect(try await nodes[1].succeed("incidents", "\(id)").contains("no writes"))
+        #expect(!nodes.flatMap(\.hookTrace).contains { $0.contains("10-old incident") })
         #expect(receiver.lines("POST", 429).allSatisfy { $0.contains("\"id\":\(id),") })
       }
     }

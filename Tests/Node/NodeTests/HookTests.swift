@@ -214,6 +214,19 @@ struct HookDirectoryTests {
     #expect(hooks.disabled == ["README"])
   }
 
+  @Test("Incidents have programs of their own, which both directories must protect")
+  func incidents() throws {
+    let scratch = try ScratchDirectory()
+    try scratch.addHook("10-old", "")
+    #expect(!HookDirectory.existsForIncidents(scratch.directory))
+    try scratch.addHook("incident.d/10-new", "")
+    #expect(HookDirectory(scratch.directory).programs.map(\.name) == ["10-old"])
+    #expect(HookDirectory(incidentsOf: scratch.directory).programs.map(\.name) == ["10-new"])
+    try scratch.chmod("hooks.d", 0o770)
+    let open = HookDirectory(incidentsOf: scratch.directory)
+    #expect(open.programs.isEmpty && open.refusal != nil)
+  }
+
   @Test(
     "A program, the target of a link or the directory is refused if other users can write to it")
   func writable() throws {
