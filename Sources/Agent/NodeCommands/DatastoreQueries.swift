@@ -29,6 +29,11 @@ package struct DatastoreQueries: NodeOperation {
   package func datastoreAnswer(_ node: ControlPlane, asksLeader: Bool) async throws
     -> DatastoreAnswer
   {
+    if let standstill = node.datastore.standstill {
+      var answer = DatastoreAnswer(state: .running, socket: directory.datastoreSocket)
+      answer.hangingWriteMilliseconds = standstill.wholeMilliseconds
+      return answer
+    }
     let condition = try await node.datastore.condition()
     var answer = DatastoreAnswer(state: condition.state, socket: directory.datastoreSocket)
     answer.urls = node.datastore.urls
@@ -90,6 +95,19 @@ package struct DatastoreQueries: NodeOperation {
   package func datastoreCondition(_ node: ControlPlane, asksPeers: Bool = true) async
     -> DatastoreCondition
   {
+    await survey(node, asksPeers: asksPeers).condition
+  }
+
+  /// Returns what the log should record about the datastore. The other nodes are asked only while
+  /// one of them is in contact, but unfit.
+  package func datastoreTroubles(_ node: ControlPlane) async -> [Alert] {
+    let hasUnfitNode = await node.driver.withReplica { replica in
+      replica.observation.fitness.values.contains { $0 != .fit && $0.isReachable }
+    }
+    return await survey(node, asksPeers: hasUnfitNode).troubles
+  }
+
+  private func survey(_ node: ControlPlane, asksPeers: Bool) async -> DatastoreSurvey {
     let peers =
       asksPeers && node.datastore.isFounded
       ? node.appliedState.links.peers(respondingOnly: false) : []
@@ -104,7 +122,7 @@ package struct DatastoreQueries: NodeOperation {
     let ownAnswer = await own ?? nil
     let (cluster, health) = await node.driver.withReplica { ($0.cluster, $0.observedHealth) }
     answers[health.observer] = ownAnswer
-    return DatastoreSurvey(cluster: cluster, health: health, answers: answers).condition
+    return DatastoreSurvey(cluster: cluster, health: health, answers: answers)
   }
 
   /// Returns the datastore's condition after a start or an election, or after three seconds.

@@ -144,9 +144,9 @@ package struct Services: Sendable {
     TroubleReporter(
       alerts: {
         guard node.appliedState.leader == node.context.file.nodeID else { return [] }
-        let datastore = await DatastoreQueries(agent).datastoreCondition(node, asksPeers: false)
+        let datastore = await DatastoreQueries(agent).datastoreTroubles(node)
         // Machines that are left over from a preceding cluster are no fault.
-        return datastore.refusals + agent.board.alerts.filter { $0.kind != Alert.predecessor }
+        return datastore + agent.board.alerts.filter { $0.kind != Alert.predecessor }
       },
       report: { node.driver.post(.alerts($0)) },
       lostContact: { await node.driver.withReplica(\.lostContact) },

@@ -23,6 +23,8 @@ package struct IncidentNews: Equatable, Sendable {
 
   package var id: UInt64
   package var began: Timestamp
+  /// False if `began` is only the last time at which all is known to have been well.
+  package var isBeginningExact: Bool = true
   /// Nil while it is open.
   package var end: End?
   package var impact: String
@@ -32,6 +34,8 @@ package struct IncidentNews: Equatable, Sendable {
   /// What to type; may be empty.
   package var fix: String = ""
   package var isPlanned: Bool = false
+  /// Whether its cause has just ended, and only symptoms keep it open.
+  package var isAbating: Bool = false
   /// The row in the format of `muster incidents -o json`.
   package var row: JSONValue = .null
 
@@ -52,6 +56,8 @@ extension IncidentNews {
       end = End(index: index, time: time, reason: incident.endedBy ?? "")
       end?.isFinal = incident.isFinal(at: now)
     }
+    isBeginningExact = incident.isBeginningExact
+    isAbating = incident.isAbating(at: now)
     condition = incident.condition
     fix = incident.fix
     isPlanned = incident.isPlanned(at: now)

@@ -50,7 +50,9 @@ package struct MessageQueue: Sendable {
     return incidents.first { incident in
       guard incident.end == nil, let since = seen[incident.id], !record.open.contains(incident.id)
       else { return false }
+      // An alarm about a cause that is over would call the owner for nothing.
       return now - since >= Self.shortestIncident && incident.condition != ownCondition
+        && !incident.isAbating
     }.map { .began($0) }
   }
 

@@ -90,14 +90,17 @@ package struct OwnerMessage: Equatable, Sendable {
     case .test: return ["Messages about incidents will arrive here."]
     case .began(let incident):
       return [
-        "Since \(incident.began.rfc3339): \(incident.cause).", "Impact: \(incident.impact).",
+        "Since \(incident.beginning): \(incident.cause).", "Impact: \(incident.impact).",
         incident.fix.isEmpty ? "" : "To fix it: \(incident.fix)",
         "For details: muster incidents \(incident.id)",
       ]
     case .ended(let incident), .passed(let incident):
-      let lasted = Age((incident.end?.time ?? incident.began) - incident.began)
+      let end = incident.end?.time ?? incident.began
+      let span =
+        incident.isBeginningExact
+        ? ", for \(Age(end - incident.began))" : " until \(end.rfc3339)"
       return [
-        "From \(incident.began.rfc3339), for \(lasted): \(incident.cause).",
+        "From \(incident.beginning)\(span): \(incident.cause).",
         "Impact: \(incident.impact).", incident.end.map { "Ended by: \($0.reason)." } ?? "",
         "For details: muster incidents \(incident.id)",
       ]
@@ -120,5 +123,11 @@ package struct OwnerMessage: Equatable, Sendable {
       return size <= limit - 3
     }
     return String(start) + "..."
+  }
+}
+
+extension IncidentNews {
+  fileprivate var beginning: String {
+    (isBeginningExact ? "" : "an unknown time after ") + began.rfc3339
   }
 }

@@ -57,7 +57,8 @@ package struct ReceiverRequest: Equatable, Sendable {
     case .began(let incident), .ended(let incident), .passed(let incident):
       labels["alertname"] = "MusterIncident"
       labels["incident"] = String(incident.id)
-      start = min(incident.began, now)
+      // A lower bound of the beginning would read as a fact.
+      start = min(incident.isBeginningExact ? incident.began : incident.end?.time ?? now, now)
     }
     // An incident that has passed fires briefly: Alertmanager tells nobody of a resolved one.
     if case .began = message.news { end = now + openLifetime }

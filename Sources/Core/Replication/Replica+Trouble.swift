@@ -17,11 +17,17 @@ package struct LeaderContact: Hashable, Sendable {
   package var recordedUntil: Timestamp?
   /// Whether the node was stopped in order while it had that contact.
   package var wasStopped: Bool
+  /// Whether it was stopped in order soon after it had lost that contact.
+  package var wasStoppedLast: Bool
 
-  package init(time: Timestamp, recordedUntil: Timestamp?, wasStopped: Bool = false) {
+  package init(
+    time: Timestamp, recordedUntil: Timestamp?, wasStopped: Bool = false,
+    wasStoppedLast: Bool = false
+  ) {
     self.time = time
     self.recordedUntil = recordedUntil
     self.wasStopped = wasStopped
+    self.wasStoppedLast = wasStoppedLast
   }
 }
 
@@ -58,8 +64,12 @@ extension Replica {
 
   /// What the host has to store if it stops this node now.
   package var contactAtStop: LeaderContact? {
-    var contact = troubleRecorder.contact
-    if troubleRecorder.isInContact { contact?.wasStopped = true }
+    guard var contact = troubleRecorder.contact else { return nil }
+    if troubleRecorder.isInContact {
+      contact.wasStopped = true
+    } else if now.wall - contact.time <= Trouble.shutdownTime {
+      contact.wasStoppedLast = true
+    }
     return contact
   }
 
@@ -149,6 +159,8 @@ extension Replica {
     let (condition, words) =
       switch contact?.wasStopped {
       case true?: (Trouble.stopped, "was stopped")
+      case false? where contact?.wasStoppedLast == true:
+        (Trouble.stoppedLast, "had no leader, and was then stopped")
       case false?: (Trouble.noLeader, "had no leader")
       case nil: (Trouble.crashed, "was killed, or lost its power")
       }
@@ -182,7 +194,7 @@ extension Replica {
 
   /// Replaces the conditions that the host reports as failing.
   mutating func takeAlerts(_ alerts: [Alert]) {
-    troubleRecorder.reported = alerts.map { Trouble($0, in: cluster, since: now.wall) }
+    troubleRecorder.reported = alerts.map { Trouble($0, in: cluster, since: now.wall - $0.age) }
   }
 
   private mutating func requestEvents(
@@ -222,13 +234,19 @@ extension Replica {
     }
   }
 
+  /// A worker's contacts are 20 s apart. If it runs Kubernetes, its heartbeats tell sooner and more
+  /// exactly that its machine is down.
   private var silentWorkers: [Trouble] {
     roleReconciler.workerContacts.compactMap { id, contact in
       let silence = now.monotonic.elapsed(since: contact)
-      guard silence >= options.livenessWindow, let worker = cluster.node(id), worker.isActive,
-        !worker.isControlPlane, !worker.record.hasNoNodeKey
+      let lastContact = now.wall - silence
+      let down = cluster.setup.failover.outages[id]?.since
+      let isDown = down.map { lastContact <= $0 + LastContacts.interval * 2 } ?? false
+      guard isDown || silence >= options.livenessWindow, let worker = cluster.node(id),
+        worker.isActive, !worker.isControlPlane, !worker.record.hasNoNodeKey
       else { return nil }
-      return Trouble(ofSilent: worker, since: now.wall - silence)
+      // It has failed between that contact and the next one that was due.
+      return Trouble(ofSilent: worker, since: down ?? lastContact + options.livenessWindow / 3)
     }
   }
 }

@@ -38,6 +38,26 @@ package struct DatastoreSurvey: Sendable {
       hasMajority: faulty.isEmpty || working > voters.count / 2)
   }
 
+  /// What the log should record: why the datastore takes no writes, or lacks a server.
+  package var troubles: [Alert] {
+    let condition = condition
+    let faults = condition.problems.filter {
+      $0.isOne(of: .diverged, .failed, .diskFull, .lostObjects, .tooSlow)
+    }
+    return condition.refusals
+      + cluster.controlPlane.compactMap { member in
+        guard let fault = faults.first(where: { $0.node == member.name }) else { return nil }
+        var alert = Alert(
+          ConditionID(kind: Alert.datastore), of: member.name, text: fault.text,
+          fix: fault.fix ?? "muster status")
+        if let answer = answers[member.id], fault == hangingDisk(of: member.name, answer) {
+          alert.text = "the disk of \(member.name) hangs"
+          alert.age = .milliseconds(answer.hangingWriteMilliseconds ?? 0)
+        }
+        return alert
+      }
+  }
+
   private var here: String { cluster.name(of: health.observer) }
 
   /// The answer of the datastore's leader, which alone knows how far the others lag.

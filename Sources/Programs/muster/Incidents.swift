@@ -13,13 +13,13 @@ struct Incidents: AsyncParsableCommand {
     abstract: "Show what went wrong: when, for how long, why, and how it ended.",
     discussion: """
       Each row is one cause with all its symptoms. Trouble counts once it has lasted 10 s. Planned \
-      work (maintenance, rollouts, stopping all servers at once) is listed only with --all. \
+      work (maintenance, rollouts, a shutdown of all servers) is listed only with --all. \
       It works on a running server, on a dead server's directory (--data-dir) and on an exported \
       log (--file). Times are printed in UTC.
 
       ID        the index of its first event, the same on every server
-      LASTED    "open" if it had not ended when the log ends; "up to" if
-                no server saw it begin, as after a power cut of all
+      BEGAN     "after" if no server saw it begin, as after a power cut of all
+      LASTED    "open" if it had not ended when the log ends
       IMPACT    the worst loss, with its length if that was shorter:
                 no writes: nothing could be changed; running pods went on
                 no high availability: one more failure would stop writes

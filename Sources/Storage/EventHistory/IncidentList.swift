@@ -35,9 +35,9 @@ package struct IncidentList: Sendable {
     guard !incidents.isEmpty else { return "" }
     let rows = incidents.map { incident in
       [
-        "\(incident.id)", incident.began.rfc3339, incident.lasted,
+        "\(incident.id)", incident.beginning, incident.lasted,
         incident.impact + (incident.isPlanned(at: now) ? " (planned)" : ""),
-        escapedForDisplay(incident.cause, upTo: Self.causeWidth),
+        escapedForDisplay(Self.shortened(incident.cause)),
         incident.endedBy ?? (incident.remainingSymptom == nil ? "-" : "a symptom lasts"),
       ].map(EventText.printable)
     }
@@ -45,8 +45,12 @@ package struct IncidentList: Sendable {
       .render()
   }
 
-  /// The story has the whole cause.
-  private static let causeWidth = 100
+  /// Leaves out the middle of a long cause, since an error's reason is at its end. The story has
+  /// the whole text.
+  private static func shortened(_ cause: String) -> String {
+    let text = cause.unicodeScalars
+    return text.count <= 100 ? cause : "\(String(text.prefix(57)))...\(String(text.suffix(40)))"
+  }
 
   package var document: JSONValue {
     .answer([
@@ -57,6 +61,9 @@ package struct IncidentList: Sendable {
 }
 
 extension Incident {
+  /// Its beginning, with `after` if no server saw it.
+  var beginning: String { (isBeginningExact ? "" : "after ") + began.rfc3339 }
+
   /// Like `4m10s`, `up to 3h` or `open`.
   var lasted: String {
     ended.map { (isBeginningExact ? "" : "up to ") + "\(Age(duration(at: $0)))" } ?? "open"

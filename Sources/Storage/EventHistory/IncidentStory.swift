@@ -74,7 +74,8 @@ package struct IncidentStory: Sendable {
     }
     let losses = incident.losses.map { loss in
       let end = loss.to.map { " until \($0.rfc3339)" } ?? ", so far"
-      return Step(kind: .lost, time: loss.from, index: loss.index, text: loss.kind.rawValue + end)
+      let text = loss.kind.rawValue + end + (loss.isExact ? "" : " (it may have begun later)")
+      return Step(kind: .lost, time: loss.from, index: loss.index, text: text)
     }
     let ends = periods.compactMap { period in
       period.end.map { Step(kind: .over, time: $0.time, index: $0.index, text: $0.text) }

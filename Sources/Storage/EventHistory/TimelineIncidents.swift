@@ -37,7 +37,8 @@ package struct TimelineIncidents: Sendable {
       [
         ("id", .number(incident.id)), ("from", .number(incident.began.milliseconds)),
         ("to", incident.ended.map { .number($0.milliseconds) } ?? .null),
-        ("lasted", .string(incident.lasted)), ("impact", .string(incident.impact)),
+        ("began", .string(incident.beginning)), ("lasted", .string(incident.lasted)),
+        ("impact", .string(incident.impact)),
         ("cause", .string(incident.cause)), ("endedBy", .string(incident.endedBy)),
       ]
     }

@@ -77,6 +77,16 @@ struct MessageQueueTests {
     #expect(drain(&queue, [incident], at: 730) == [.ended(incident)])
   }
 
+  @Test("Symptoms that fade after their cause has ended give no alarm, but those that stay do")
+  func abating() {
+    var queue = Self.queue()
+    var incident = IncidentNews.sample(10)
+    incident.isAbating = true
+    #expect(drain(&queue, [incident], at: 0) + drain(&queue, [incident], at: 100) == [])
+    incident.isAbating = false
+    #expect(drain(&queue, [incident], at: 125) == [.began(incident)])
+  }
+
   @Test(
     "No message is lost, and only a change of leader repeats one",
     arguments: 1...40 as ClosedRange<UInt64>)

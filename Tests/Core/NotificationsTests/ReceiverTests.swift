@@ -65,6 +65,21 @@ struct ReceiverTests {
     #expect(alerts.map { $0["endsAt"].text > now.rfc3339 } == [true, false, true])
   }
 
+  @Test("No message gives a lower bound of the beginning as a fact")
+  func unknownBeginning() throws {
+    var open = IncidentNews.sample(10)
+    var ended = IncidentNews.sample(10, lasting: 90, endIndex: 20)
+    open.isBeginningExact = false
+    ended.isBeginningExact = false
+    let bound = open.began.rfc3339
+    for news: OwnerMessage.News in [.began(open), .ended(ended), .passed(ended)] {
+      let text = OwnerMessage(news, cluster: "c", sender: "n1").text
+      #expect(text.contains("an unknown time after \(bound)") && !text.contains("90s"))
+      let alert = try request(news, to: "http://h/api/v2/alerts").body?.elements.first
+      #expect(try #require(alert)["startsAt"].text > bound)
+    }
+  }
+
   @Test("Only a final status of 2xx counts as delivered")
   func answers() throws {
     #expect(ReceiverAnswer("HTTP/1.1 100 Continue\r\n\r\n") == nil)

@@ -72,6 +72,19 @@ extension Program {
       #expect(try browser.evaluate(legend).contains("suspected"))
       #expect(try browser.evaluate("/rackx*…x*-07/.test(svg.textContent)") == "true")
       #expect(try browser.evaluate("by('verdict').textContent").hasSuffix("x-07 is missing."))
+      // A worker's incident costs no voter, and yet the headline must not be green.
+      let states = try browser.evaluate(
+        """
+        [[], [{ id: 7, from: 0, to: null, cause: 'w1 did not respond' }]].map(open => {
+          incidents = open;
+          verdict('Now', 1, { canLose: 1, quorumHeld: true, missing: [] }, 'no node is missing');
+          return by('verdict').dataset.state;
+        }).join()
+        """)
+      #expect(states == "safe,thin")
+      #expect(
+        try browser.evaluate("by('verdict').textContent")
+          == "Incident 7 is open: w1 did not respond. Now the cluster can lose 1 voter.")
     }
 
     @Test("The live page's first sentence follows losses that the log cannot record")

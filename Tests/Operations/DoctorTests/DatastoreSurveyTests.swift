@@ -107,6 +107,23 @@ struct DatastoreSurveyTests {
     }
   }
 
+  @Test("The log gets a node's own fault with its fix, and a hanging write with its age")
+  func troubles() throws {
+    var survey = survey(by: Self.n1)
+    #expect(survey.troubles == [])
+    survey.answers[Self.n2]?.hangingWriteMilliseconds = 12_000
+    change(&survey, to: .failed)
+    survey.answers[Self.n3]?.failure = "Input/output error"
+    let troubles = survey.troubles
+    #expect(
+      troubles.map(\.text) == [
+        "the disk of n2 hangs", "the datastore ended on n3: Input/output error",
+      ])
+    #expect(
+      troubles.map(\.subject) == ["n2", "n3"] && troubles.map(\.age) == [.seconds(12), .zero])
+    #expect(troubles.map(\.fix) == survey.condition.problems.map(\.fix))
+  }
+
   @Test("Every report on every node says a problem, and a failure first", arguments: Kind.allCases)
   func agreement(kind: Kind) throws {
     for observer in [Self.n1, Self.n2, Self.n3] {

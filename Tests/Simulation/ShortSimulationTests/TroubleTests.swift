@@ -82,6 +82,47 @@ struct TroubleTests {
     #expect(world.violation == nil)
   }
 
+  @Test("A server without a leader is the last of a shutdown only if it is stopped soon")
+  func stoppedLast() throws {
+    let world = try ScriptedWorld(seed: 1, size: 3).world
+    func marks() -> [Bool?] {
+      let contact = world.nodes[2].running?.replica.contactAtStop
+      return [contact?.wasStopped, contact?.wasStoppedLast]
+    }
+    world.run(for: 10 * second)
+    #expect(marks() == [true, false])
+    for node in world.nodes.prefix(2) { world.kill(node) }
+    world.run(for: 60 * second)
+    #expect(marks() == [false, true])
+    world.run(for: 600 * second)
+    #expect(marks() == [false, false])
+  }
+
+  @Test("A worker's trouble begins when its machine went down, and ends with its next contact")
+  func downWorker() throws {
+    let script = try ScriptedWorld(seed: 1)
+    let world = script.world
+    let token = world.drawToken(uses: 0)
+    let worker = world.drawRecord(.worker)
+    let secret = try #require(token.secrets.first { $0.roles.contains(.worker) }).hash
+    try #require(script.isCommitted(.issueToken(token)))
+    try #require(script.isCommitted(.join(.init(node: worker, secret: secret))))
+    let leader = try script.leader()
+    func keepContact(for seconds: Int) {
+      for _ in 0..<seconds {
+        world.post(.workerContact(worker.id), to: leader)
+        world.run(for: second)
+      }
+    }
+    keepContact(for: 60)
+    let death = world.truth.lastTime + .seconds(60)
+    try #require(script.isCommitted(.setUp(.failover(.down(worker.id, since: death)))))
+    world.run(for: 13 * second)
+    #expect(troubles(world).map(\.trouble.since) == [death])
+    keepContact(for: 10)
+    #expect(world.truth.troubles.open.isEmpty)
+  }
+
   @Test("A node that takes its start for its last contact makes the past look better")
   func plantedBug() {
     var options = WorldOptions(seed: 1)

@@ -8,119 +8,6 @@ import Projections
 import Raft
 import Testing
 
-/// The servers n1 to n3 and the worker n4, with the events that their leader would record.
-private struct Night {
-  var log = HistoryBuilder()
-  let start: Timestamp
-
-  init(version: String = Trouble.firstRelease) throws {
-    log.append(.clusterFormed(ClusterFormed(cluster: ClusterID(7), first: record(1))))
-    log.append(.leaderElected(LeaderElected(node: NodeID(1))), term: 2)
-    for n in 2...3 { try log.join(n) }
-    try log.join(4, .worker)
-    for n in 1...3 {
-      log.append(
-        .endpointRefreshed(
-          EndpointRefreshed(
-            node: id(n), endpoints: record(n).endpoints, apiserverReady: true, version: version)))
-    }
-    start = Timestamp(seconds: log.now.seconds + 3600)
-  }
-
-  /// The log, with every state stored.
-  var source: MemorySource {
-    var source = log.source
-    source.stored = Dictionary(uniqueKeysWithValues: log.states.map { ($0.lastIndex, $0) })
-    return source
-  }
-
-  func time(_ second: Int) -> Timestamp { start + .seconds(second) }
-
-  mutating func append(_ event: Event, at second: Int, term: UInt64? = nil) {
-    log.now = max(log.cluster.lastTime, time(second))
-    log.append(event, term: term)
-  }
-
-  /// Records that a machine is silent, 10 s after it began.
-  mutating func lose(_ n: Int, since: Int, planned: Bool = false) {
-    var trouble = Trouble(
-      Trouble.Key(n == 4 ? Trouble.worker : Trouble.server, of: "n\(n)"), node: id(n),
-      cause: "n\(n) is out of contact", fix: "start n\(n)", since: time(since),
-      fitness: n == 4 ? nil : .silent)
-    trouble.isPlanned = planned
-    if n < 4, log.cluster.node(id(n))?.isSuspected == false {
-      append(.nodeSuspected(NodeSuspected(node: id(n))), at: since + 10)
-    }
-    append(.trouble(.began(trouble)), at: since + 10)
-  }
-
-  mutating func regain(_ n: Int, at second: Int) throws {
-    try end(n == 4 ? Trouble.worker : Trouble.server, of: "n\(n)", at: second)
-    if n < 4 { append(.nodeRecovered(NodeRecovered(node: id(n))), at: second + 10) }
-  }
-
-  mutating func alert(
-    _ condition: String, of subject: String = "cluster", _ text: String, since: Int
-  ) {
-    let trouble = Trouble(Trouble.Key(condition, of: subject), cause: text, since: time(since))
-    append(.trouble(.began(trouble)), at: since + 10)
-  }
-
-  mutating func end(_ condition: String, of subject: String = "cluster", at second: Int) throws {
-    let open = try #require(log.cluster.troubles[Trouble.Key(condition, of: subject)])
-    append(.trouble(.ended(open.trouble, at: time(second))), at: second + 10)
-  }
-
-  /// Records the election that ends an outage, and the notes of the servers.
-  mutating func elect(at second: Int, _ notes: [(n: Int, condition: String, since: Int)]) {
-    append(.leaderElected(LeaderElected(node: id(1))), at: second, term: log.cluster.term + 1)
-    for (n, condition, since) in notes {
-      let note = Trouble(
-        Trouble.Key(condition, of: "n\(n)"), node: id(n), cause: "n\(n): \(condition)",
-        since: time(since))
-      append(.trouble(.ended(note, at: time(second))), at: second + 1)
-    }
-  }
-
-  /// The unplanned incidents, with their times in seconds since the start.
-  func rows(at second: Int = 100_000) throws -> [String] {
-    try log.history.incidents().filter { !$0.isPlanned(at: time(second)) }.map { incident in
-      let end = incident.ended.map { "\($0.seconds - start.seconds)" } ?? ""
-      return [
-        "\(incident.began.seconds - start.seconds)..\(end)", incident.impact, incident.cause,
-        incident.endedBy ?? "-",
-      ]
-      .joined(separator: " | ")
-    }
-  }
-
-  /// A worker's power cut, a lost quorum, a planned reboot, and a full backup target.
-  static func sample() throws -> Night {
-    var night = try Night()
-    night.alert("network-probe", of: "n1", "pods on n1 reach no pod on n4", since: 5)
-    night.lose(4, since: 0)
-    night.alert(
-      "fence", "3 pods wait until n4 is known to be off. If it is: muster fence n4", since: 30)
-    night.alert("workloads", "web has been pending for 15 s", since: 50)
-    night.alert("backup", "the backup of shop/data failed: n4 does not answer", since: 400)
-    try night.regain(4, at: 600)
-    for condition in ["fence", "workloads", "backup"] { try night.end(condition, at: 600) }
-    try night.end("network-probe", of: "n1", at: 600)
-    night.elect(at: 2031, [(1, Trouble.noLeader, 2000), (3, Trouble.crashed, 610)])
-    night.lose(2, since: 2000)
-    night.log.now = night.time(2100)
-    try night.log.request(.revokeToken(TokenID(3)), reason: "just in case")
-    try night.regain(2, at: 2300)
-    night.lose(3, since: 4000, planned: true)
-    night.alert("workloads", "web has been pending for 15 s", since: 4020)
-    try night.regain(3, at: 4100)
-    try night.end("workloads", at: 4110)
-    night.alert("backup", "the target is full", since: 6000)
-    night.alert("backup-age", "the newest backup is too old", since: 9000)
-    return night
-  }
-}
-
 private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
 
 @Suite struct IncidentTests {
@@ -165,12 +52,25 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
     night.elect(
       at: 1060, [(2, Trouble.crashed, 0), (3, Trouble.crashed, 610), (1, Trouble.noLeader, 1000)])
     try night.regain(2, at: 1060)
+    let first = try #require(try night.log.history.incidents().first).id
     #expect(
       try night.rows() == [
         "0..1060 | no high availability | n2 and n4 did not respond | n2 and n4 came back",
         "500..600 | a worker less | n4 did not respond | n4 came back",
-        "1000..1060 | no writes | n3 crashed or lost power | n3 came back",
+        "1000..1060 | no writes | n3 crashed or lost power; n2 was out already "
+          + "(incident \(first)) | n3 came back",
       ])
+  }
+
+  @Test("The row of a long error keeps its reason")
+  func longCause() throws {
+    var night = try Night()
+    let path = String(repeating: "/locks", count: 40)
+    night.alert("backup", "the backup failed: write \(path): no space left on device", since: 0)
+    let list = try IncidentList(
+      night.log.history, from: nil, to: nil, withPlanned: false, now: night.log.now)
+    #expect(list.text.contains("the backup failed") && list.text.contains("no space left"))
+    #expect(!list.text.contains(path))
   }
 
   @Test("A dead machine hides no alert that has another cause")
@@ -194,21 +94,103 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
     #expect(try overrun.rows() == ["0.. | no high availability | n2 did not respond | -"])
     try night.regain(2, at: 100)
     #expect(try night.rows(at: 200).isEmpty && night.rows(at: 300).count == 1)
-    #expect(try night.log.history.incidents().map(\.remainingSymptom) == ["web is pending"])
+    let incident = try #require(try night.log.history.incidents().first)
+    #expect(incident.remainingSymptom == "web is pending")
+    #expect(incident.isAbating(at: night.time(200)) && !incident.isAbating(at: night.time(300)))
   }
 
   @Test("A shutdown of all servers is planned; a power cut is not, and its beginning is unknown")
   func allServers() throws {
     var night = try Night()
     night.elect(at: 500, (1...3).map { ($0, Trouble.stopped, $0) } + [(1, Trouble.noLeader, 480)])
+    night.alert(Trouble.writes, "the datastore starts", since: 500)
+    try night.end(Trouble.writes, at: 515)
     #expect(try night.rows().isEmpty)
     night.elect(at: 900, (1...3).map { ($0, Trouble.crashed, 600) } + [(1, Trouble.noLeader, 880)])
+    night.alert(Trouble.writes, "the datastore starts", since: 900)
+    try night.end(Trouble.writes, at: 900)
     #expect(
       try night.rows() == [
         "600..900 | no writes for up to 5m | n1, n2 and n3 crashed or lost power | "
           + "n1, n2 and n3 came back"
       ])
-    #expect(try night.log.history.incidents().last?.isBeginningExact == false)
+    let list = try IncidentList(
+      night.log.history, from: nil, to: nil, withPlanned: false, now: night.log.now)
+    #expect(list.text.contains("after \(night.time(600).rfc3339)"))
+  }
+
+  @Test(
+    "Machines that are shut down in turn are planned work, unless one crashed or ran on",
+    arguments: [
+      // The notes of n1, n2 and n3, which went off in this order. A late server sends none.
+      ([Trouble.stopped, Trouble.stopped, Trouble.stoppedLast], 0),
+      ([nil, Trouble.stopped, Trouble.stoppedLast], 0),
+      ([Trouble.stopped, nil, Trouble.stoppedLast], 0),
+      ([Trouble.stopped, Trouble.stopped, nil], 0),
+      ([Trouble.crashed, Trouble.stopped, Trouble.stoppedLast], 1),
+      ([Trouble.stopped, Trouble.crashed, Trouble.stoppedLast], 3),
+      ([Trouble.stopped, Trouble.stopped, Trouble.noLeader], 3),
+      ([nil, Trouble.stoppedLast, Trouble.stoppedLast], 3),
+    ] as [([String?], Int)])
+  func shutdownInTurn(conditions: [String?], rows: Int) throws {
+    let notes = zip(1...3, conditions).compactMap { n, condition in
+      condition.map { (n, $0, n == 1 ? 100 : 200) }
+    }
+    for order in [notes, notes.reversed()] {
+      var night = try Night()
+      night.lose(4, since: 0)
+      night.lose(1, since: 100)
+      night.elect(at: 5000, order)
+      try night.regain(1, at: 5002)
+      let withoutWorker = night
+      try night.regain(4, at: 5030)
+      #expect(try night.rows().count == rows)
+      #expect(try withoutWorker.rows().contains { $0.contains("n4 did not respond") })
+    }
+  }
+
+  @Test("A machine that died long before a shutdown stays an incident")
+  func deadBeforeShutdown() throws {
+    var night = try Night()
+    night.lose(4, since: 0)
+    night.elect(at: 5000, (1...3).map { ($0, Trouble.stopped, 1000) })
+    try night.regain(4, at: 5030)
+    #expect(try night.rows() == ["0..5030 | a worker less | n4 did not respond | n4 came back"])
+  }
+
+  @Test("An unfit server's row has the cause, the fix and the beginning that its datastore reports")
+  func diagnosis() throws {
+    var night = try Night()
+    night.weaken(3, .noDatastore, since: 8)
+    let report = Trouble(
+      Trouble.Key(Alert.datastore, of: "n3"), node: id(3), cause: "the disk of n3 hangs",
+      fix: "dmesg", since: night.time(0))
+    night.append(.trouble(.began(report)), at: 20)
+    #expect(try night.log.history.incidents().map(\.fix) == ["dmesg"])
+    try night.end(Alert.datastore, of: "n3", at: 60)
+    try night.end(Trouble.server, of: "n3", at: 60)
+    #expect(
+      try night.rows() == ["0..60 | no high availability | the disk of n3 hangs | n3 recovered"])
+  }
+
+  @Test(
+    "A slow voter costs high availability until its vote has moved, whenever that is recorded",
+    arguments: 0...2)
+  func replacedVoter(eventsBefore: Int) throws {
+    var night = try Night()
+    try night.log.join(5)
+    let swap = RoleAssigned(
+      assignments: [.init(node: id(3), role: .standby), .init(node: id(5), role: .voter)],
+      cause: .replaced, joint: true)
+    night.log.now = night.time(10)
+    for step in 0...2 {
+      if step == eventsBefore { night.weaken(3, .slow, since: 0) }
+      if step < 2 { try night.log.request(step == 0 ? .assignRoles(swap) : .settle, actor: "n1") }
+    }
+    try night.end(Trouble.server, of: "n3", at: 100)
+    let losses = try #require(try night.log.history.incidents().first).losses
+    #expect(losses.map(\.from) == [night.time(0)])
+    #expect(losses.allSatisfy { $0.to.map((night.time(10)...night.time(12)).contains) == true })
   }
 
   @Test("A recovery ends the incident of its lost servers")

@@ -11,6 +11,7 @@ package struct ContactFile: Codable, Sendable {
   private var time: Int64
   private var recordedUntil: Int64?
   private var stopped: Bool
+  private var stoppedLast: Bool
 
   /// Returns nil if there is no file.
   static func load(_ directory: DataDirectory) throws -> LeaderContact? {
@@ -19,7 +20,7 @@ package struct ContactFile: Codable, Sendable {
     return LeaderContact(
       time: Timestamp(milliseconds: file.time),
       recordedUntil: file.recordedUntil.map { Timestamp(milliseconds: $0) },
-      wasStopped: file.stopped)
+      wasStopped: file.stopped, wasStoppedLast: file.stoppedLast)
   }
 
   /// Writes the file, or removes it if there is no contact to remember.
@@ -31,7 +32,7 @@ package struct ContactFile: Codable, Sendable {
       }
       let file = ContactFile(
         time: contact.time.milliseconds, recordedUntil: contact.recordedUntil?.milliseconds,
-        stopped: contact.wasStopped)
+        stopped: contact.wasStopped, stoppedLast: contact.wasStoppedLast)
       try directory.write(try JSON.encode(file), to: path)
     }
   }

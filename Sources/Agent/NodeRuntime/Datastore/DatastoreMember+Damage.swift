@@ -66,6 +66,7 @@ extension DatastoreMember {
   func recover(from failure: String, isOutvoted: Bool) {
     let closed = state.value.node?.close() ?? loop.makeSucceededVoidFuture()
     state.value.node = nil
+    membership.withLock { $0.lastProgress = nil }
     membership.withLock { $0.driver }?
       .post(.datastore(DatastoreProgress(rolesIndex: 0, caughtUp: nil, condition: .unfit)))
     if isOutvoted { return start(after: closed.map { failure }, cause: Self.diverged) }

@@ -28,6 +28,8 @@ package final class DatastoreMember: Sendable {
     var coordinator = DatastoreCoordinator()
     var isRequested = false
     var sizeLimit = Policy().datastoreLimitBytes
+    /// When the running datastore has last reported its progress; nil if none runs.
+    var lastProgress: Instant?
   }
   let membership = Mutex(Membership())
   /// What is damaged or missing since the last start; nil if nothing is.
@@ -149,6 +151,7 @@ package final class DatastoreMember: Sendable {
     }
     state.value.node?.close()
     membership.withLock { $0.driver }?.post(.datastore(.ended))
+    membership.withLock { $0.lastProgress = nil }
     state.value.failure = reason
     state.value.node = nil
     answerWaiting(.failure(Failure(reason)))
@@ -170,7 +173,10 @@ package final class DatastoreMember: Sendable {
       },
       members: { [self] in members },
       progressed: { [self] progress in
-        let (driver, roles) = membership.withLock { ($0.driver, $0.coordinator.follow(progress)) }
+        let (driver, roles) = membership.withLock {
+          $0.lastProgress = MonotonicClock.now()
+          return ($0.driver, $0.coordinator.follow(progress))
+        }
         driver?.post(.datastore(progress))
         if let roles { loop.execute { self.state.value.node?.step(.roles(roles)) } }
       },
@@ -294,6 +300,14 @@ package final class DatastoreMember: Sendable {
       let isLoading = report.isLoading && report.leader != nil
       return Condition(state: isLoading ? .loading : .running, report: report)
     }.get()
+  }
+
+  /// For how long its event loop has stood still, if three reports are missing. A disk that
+  /// hangs can stop the loop at a mapped page, and no other question is answered then.
+  package var standstill: Duration? {
+    guard let last = membership.withLock({ $0.lastProgress }) else { return nil }
+    let age = MonotonicClock.now() - last
+    return age >= DatastoreProgress.interval * 3 + .seconds(1) ? age : nil
   }
 
   /// Whether it has failed, or takes no writes because its disk is full.

@@ -39,6 +39,10 @@ package struct Alert: Codable, Hashable, Sendable {
   package var fix: String
   /// The probe that has failed, if one has found this.
   package var probe: FailedProbe?
+  /// For how long it is known to have failed. Only the node that has found it knows that.
+  package var age: Duration = .zero
+
+  private enum CodingKeys: CodingKey { case kind, condition, subject, node, text, fix, probe }
 
   package init(
     _ id: ConditionID, of subject: String = wholeCluster, node: String? = nil, text: String,

@@ -22,9 +22,19 @@ extension Incident {
       .map { sign in
         Period(
           from: max(sign.since, began), index: sign.index,
-          text: sign.text + (sign.hasUnknownBeginning ? " (the exact time is unknown)" : ""),
+          text: sign.text + doubt(about: sign),
           end: sign.end.map { ($0.time, $0.index, sign.ending) })
       }
+  }
+
+  /// Returns a remark if a sign's beginning is not known.
+  private func doubt(about sign: Sign) -> String {
+    if sign.hasUnknownBeginning { return " (the exact time is unknown)" }
+    // A leader that has just started knows nothing of the time before its election.
+    let wasFoundAfterOutage = signs.contains { note in
+      note.covers(sign) && note.end.map { $0.time <= sign.since + .seconds(1) } == true
+    }
+    return sign.isSilence && wasFoundAfterOutage ? " (perhaps since the outage began)" : ""
   }
 
   /// Whether one of its signs is about backups.

@@ -20,8 +20,12 @@ extension Incident {
 
   package var cause: String {
     let causes = tellingCauses
-    guard causes[0].kind == .alert else { return Self.sentence(causes, \.failure) }
-    return causes[0].text + (causes.count > 1 ? " (and \(causes.count - 1) more like it)" : "")
+    if causes[0].kind == .alert {
+      return causes[0].text + (causes.count > 1 ? " (and \(causes.count - 1) more like it)" : "")
+    }
+    let earlier = absentVoters.filter { !machines.contains($0.key) }.sorted { $0.key < $1.key }
+      .map { "; \($0.key) was out already (incident \($0.value))" }
+    return Self.sentence(causes, \.failure) + earlier.joined()
   }
 
   /// How its cause ended; nil while the incident is open.
@@ -42,7 +46,7 @@ extension Incident {
 
   /// What to type.
   package var fix: String {
-    let open = (causes + signs).filter { $0.end == nil }
+    let open = (causes.map(diagnosed) + signs).filter { $0.end == nil }
     guard !open.isEmpty else { return "muster incidents \(id)" }
     return open.map(\.trouble.fix).first { !$0.isEmpty && $0 != Envelope.redactedText }
       ?? "muster status"
@@ -80,8 +84,20 @@ extension Incident {
   private var tellingCauses: [Sign] {
     let bySubject = Dictionary(grouping: causes, by: \.trouble.key.subject)
     return bySubject.sorted { $0.key < $1.key }.map { _, signs in
-      signs.first(where: \.trouble.isNote) ?? signs[0]
+      signs.first(where: \.trouble.isNote) ?? diagnosed(signs[0])
     }
+  }
+
+  /// Returns an unfit server's sign with the cause and the fix that its datastore has reported.
+  private func diagnosed(_ sign: Sign) -> Sign {
+    let report = signs.first {
+      $0.condition == Alert.datastore && $0.trouble.node == sign.trouble.node
+    }
+    guard let report, sign.condition == Trouble.server, !sign.isSilence else { return sign }
+    var diagnosed = sign
+    diagnosed.trouble.cause = report.trouble.cause
+    diagnosed.trouble.fix = report.trouble.fix
+    return diagnosed
   }
 
   /// Joins the subjects that share a predicate: `n1 and n3 did not respond`.
@@ -120,7 +136,7 @@ extension Sign {
     switch condition {
     case Trouble.crashed: "crashed or lost power"
     case Trouble.stopped: "shut down"
-    case Trouble.noLeader where trouble.node != nil: "found no leader"
+    case Trouble.noLeader where trouble.node != nil, Trouble.stoppedLast: "found no leader"
     default:
       isSilence
         ? "did not respond" + (trouble.isSummary && trouble.node != nil ? " again and again" : "")

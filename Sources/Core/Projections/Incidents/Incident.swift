@@ -30,6 +30,10 @@ package struct Incident: Hashable, Sendable, Identifiable {
   var signs: [Sign]
   /// The times without high availability.
   var availabilityLosses: [Loss] = []
+  /// The voters that an earlier incident had taken away when this one's outage began, with its id.
+  var absentVoters: [String: UInt64] = [:]
+  /// When the cluster was back, if this is a part of an orderly shutdown of all servers.
+  var shutdownEnd: Timestamp?
   /// The newest event that added or ended a sign.
   var lastIndex: UInt64
   var lastTime: Timestamp
@@ -74,17 +78,23 @@ package struct Incident: Hashable, Sendable, Identifiable {
 
   /// Returns whether an operator's work explains it. That ends if a symptom outlasts the work.
   package func isPlanned(at now: Timestamp) -> Bool {
-    let stops = signs.filter { $0.condition == Trouble.stopped }
-    let isShutdown = !stops.isEmpty && !hasWitness && !signs.contains(where: \.hasUnknownBeginning)
-    let work = isShutdown ? stops : causes
-    guard isShutdown || work.allSatisfy(\.trouble.isPlanned) else { return false }
-    guard let end = Self.end(of: work) else { return true }
+    guard shutdownEnd != nil || causes.allSatisfy(\.trouble.isPlanned) else { return false }
+    guard let end = shutdownEnd ?? Self.end(of: causes) else { return true }
     return signs.allSatisfy { $0.trouble.isPlanned || $0.end?.time ?? now <= end + Sign.aftermath }
+  }
+
+  /// Returns whether it is still open although its cause has just ended.
+  package func isAbating(at now: Timestamp) -> Bool {
+    ended == nil && Self.end(of: causes).map { now <= $0 + Sign.aftermath } == true
   }
 
   /// What the cluster lacked, the worst first.
   package var losses: [Loss] {
     let outages = signs.filter { $0.kind == .outage || $0.isNote }
+    // A change of voters passes through states that last for no time to speak of.
+    let availabilityLosses = availabilityLosses.filter { loss in
+      loss.to.map { $0 - loss.from >= .seconds(1) } ?? true
+    }
     guard !outages.isEmpty else { return availabilityLosses }
     // The majority may have outlived a machine that stopped. A witness knows when it was lost.
     let first = earliest(of: hasWitness ? outages.filter { $0.kind == .outage } : outages)
@@ -99,11 +109,15 @@ package struct Incident: Hashable, Sendable, Identifiable {
     signs.contains { $0.index == index || $0.end?.index == index }
   }
 
-  /// Whether a server ran all through an outage, and so saw it begin.
-  private var hasWitness: Bool {
+  /// Whether a server saw an outage begin.
+  private var hasWitness: Bool { !witnesses.isEmpty }
+
+  /// The notes of the servers that saw an outage begin.
+  var witnesses: [Sign] {
     let restarted = signs.filter { $0.kind == .machine && $0.isNote }.map(\.trouble.node)
-    return signs.contains {
-      $0.kind == .outage && !$0.hasUnknownBeginning && !restarted.contains($0.trouble.node)
+    return signs.filter {
+      $0.kind == .outage && $0.trouble.isNote && !$0.hasUnknownBeginning
+        && !restarted.contains($0.trouble.node)
     }
   }
 

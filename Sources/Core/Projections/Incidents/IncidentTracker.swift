@@ -10,14 +10,23 @@ package struct IncidentTracker: Sendable {
   private var unsettled: [Incident] = []
   private var settled: [Incident] = []
   private var previousTime: Timestamp
+  /// The voters before the present event, of both halves of a joint configuration.
+  private var voters: [NodeID]
+  /// When the last nodes lost their votes.
+  private var lostVotes: [NodeID: Timestamp] = [:]
 
-  /// The types of the events that can end a sign.
-  package static let endingTypes: Set<EventType> = EventType.changing([.members, .health])
-    .union([.troubleEnded, .nodeUp]).subtracting([.nodeSuspected, .troubleBegan])
+  /// The types of the events that can end a sign, or a loss.
+  package static let endingTypes: Set<EventType> = EventType.changing([
+    .members, .health, .datastoreRoles,
+  ])
+  .union([.troubleEnded, .nodeUp]).subtracting([.nodeSuspected, .troubleBegan])
 
   /// Begins after a state. It must have no open sign, and none may have ended in the
   /// `Incident.settleTime` before it.
-  package init(after cluster: Cluster) { previousTime = cluster.lastTime }
+  package init(after cluster: Cluster) {
+    previousTime = cluster.lastTime
+    voters = cluster.voters + cluster.outgoingVoters
+  }
 
   /// All incidents so far, by id.
   package var incidents: [Incident] { (settled + unsettled).sorted { $0.id < $1.id } }
@@ -39,7 +48,11 @@ package struct IncidentTracker: Sendable {
     settled += unsettled.filter { $0.isFinal(at: time) }
     unsettled.removeAll { $0.isFinal(at: time) }
     if case .trouble(.began(let trouble)) = recorded.envelope.event { update(trouble) }
-    for sign in newSigns(recorded, cluster) where !isRedundant(sign) { add(sign) }
+    for sign in newSigns(recorded, cluster) {
+      if !attachToSilence(sign) { add(sign) }
+      if let end = sign.end?.time { unsettled.markShutdown(endedAt: end) }
+    }
+    if !type.changes.isEmpty { followVoters(cluster.voters + cluster.outgoingVoters, at: time) }
     if Self.endingTypes.contains(type) { endSigns(recorded, cluster) }
     if type == .troubleBegan || type == .troubleEnded || !type.changes.isEmpty {
       followAvailability(recorded, cluster)
@@ -48,22 +61,46 @@ package struct IncidentTracker: Sendable {
   }
 
   private mutating func add(_ sign: Sign) {
-    guard let place = unsettled.lastIndex(where: { $0.id == sign.index || $0.accepts(sign) }) else {
-      return unsettled.append(Incident(sign))
+    let related = unsettled.lastIndex { $0.id == sign.index || $0.accepts(sign) }
+    let place = related ?? unsettled.count
+    if related == nil {
+      unsettled.append(Incident(sign))
+    } else {
+      unsettled[place].signs.append(sign)
+      unsettled[place].lastIndex = sign.index
+      unsettled[place].lastTime = sign.recorded
     }
-    unsettled[place].signs.append(sign)
-    unsettled[place].lastIndex = sign.index
-    unsettled[place].lastTime = sign.recorded
+    if sign.kind == .outage || sign.isNote { noteAbsentVoters(before: sign, at: place) }
+    if let loss = lossUntilReplacement(sign) { unsettled[place].availabilityLosses.append(loss) }
   }
 
-  /// A server that was gone before an outage did not cause it, and has its incident already.
-  private func isRedundant(_ note: Sign) -> Bool {
-    guard note.kind == .machine, let end = note.end?.time else { return false }
-    return unsettled.contains { incident in
-      incident.signs.contains {
-        $0.end == nil && $0.isSilence && $0.trouble.node == note.trouble.node && $0.recorded < end
+  /// Names the voters in an outage that have an earlier incident.
+  private mutating func noteAbsentVoters(before outage: Sign, at place: Int) {
+    for other in unsettled where other.id != unsettled[place].id {
+      for sign in other.signs
+      where sign.end == nil && sign.trouble.fitness?.acknowledgesWrites == false
+        && sign.recorded <= outage.end?.time ?? outage.recorded
+        && voters.contains(where: { $0 == sign.trouble.node })
+      {
+        unsettled[place].absentVoters[sign.trouble.key.subject] = other.id
       }
     }
+  }
+
+  /// Adds a note to the open sign of a server that was gone before an outage, and so has its
+  /// incident already.
+  /// - Returns: whether there is such a sign.
+  private mutating func attachToSilence(_ note: Sign) -> Bool {
+    guard note.kind == .machine, let end = note.end?.time else { return false }
+    for place in unsettled.indices {
+      let number = unsettled[place].signs.firstIndex {
+        $0.end == nil && $0.isSilence && $0.trouble.node == note.trouble.node && $0.recorded < end
+      }
+      guard let number else { continue }
+      unsettled[place].signs[number].ownNote = note.condition
+      return true
+    }
+    return false
   }
 
   /// Updates the open sign of a trouble. It keeps the worst fitness: a dead server that returns
@@ -132,12 +169,26 @@ package struct IncidentTracker: Sendable {
     }
   }
 
+  private mutating func followVoters(_ current: [NodeID], at time: Timestamp) {
+    lostVotes = lostVotes.filter { time - $0.value < Incident.settleTime }
+    for node in voters where !current.contains(node) { lostVotes[node] = time }
+    voters = current
+  }
+
+  /// Returns the loss of a voter whose vote had moved by the time its trouble was recorded.
+  private func lossUntilReplacement(_ sign: Sign) -> Incident.Loss? {
+    guard sign.trouble.fitness != nil, (3...4).contains(voters.count), let node = sign.trouble.node,
+      !voters.contains(node), let moved = lostVotes[node], sign.since < moved,
+      sign.recorded - moved < Incident.settleTime
+    else { return nil }
+    return Incident.Loss(kind: .highAvailability, from: sign.since, to: moved, index: sign.index)
+  }
+
   /// An incident costs high availability while the cluster lacks it, and its server is a voter.
   private mutating func followAvailability(_ recorded: RecordedEvent, _ cluster: Cluster) {
     for place in unsettled.indices {
       let voter = unsettled[place].signs.first { sign in
-        sign.kind == .machine && sign.end == nil
-          && (cluster.voters + cluster.outgoingVoters).contains { $0 == sign.trouble.node }
+        sign.kind == .machine && sign.end == nil && voters.contains { $0 == sign.trouble.node }
       }
       let isLost =
         voter != nil && cluster.voters.count >= 3 && !HighAvailability(cluster).isHighlyAvailable

@@ -24,6 +24,8 @@ struct Sign: Hashable, Sendable {
   let type: EventType
   let recorded: Timestamp
   var end: End?
+  /// The condition of the note that its silent server has sent after an outage, if any.
+  var ownNote: String?
 
   init(_ trouble: Trouble, in event: RecordedEvent) {
     self.trouble = trouble
@@ -38,7 +40,7 @@ struct Sign: Hashable, Sendable {
   var kind: Kind {
     switch condition {
     case Trouble.server, Trouble.worker, Trouble.stopped, Trouble.crashed: .machine
-    case Trouble.noLeader, Trouble.writes: .outage
+    case Trouble.noLeader, Trouble.stoppedLast, Trouble.writes: .outage
     default: .alert
     }
   }
@@ -99,7 +101,7 @@ extension Sign {
   }
 
   /// Returns whether this is a note, and the other sign began in its outage and was recorded after.
-  private func covers(_ other: Sign) -> Bool {
+  func covers(_ other: Sign) -> Bool {
     guard isNote, let end = end?.time, !other.isAboutBackups else { return false }
     return other.since <= end + Trouble.delay
       && (end...end + Self.aftermath).contains(other.recorded)

@@ -315,12 +315,12 @@ function drawIncident({ id, from, to, impact, cause }, y) {
 }
 function listIncidents() {
   by("trouble").hidden = !incidents.length;
-  by("incidents").replaceChildren(...incidents.map(({ id, from, lasted, impact, cause, endedBy }) => {
+  by("incidents").replaceChildren(...incidents.map(({ id, began, lasted, impact, cause, endedBy }) => {
     const line = document.createElement("tr"), link = document.createElement("a");
     link.href = "#" + id;
     link.textContent = id;
     line.insertCell().append(link);
-    for (const text of [stamp(from), lasted, impact, cause, endedBy ?? "-"]) line.insertCell().textContent = text;
+    for (const text of [began, lasted, impact, cause, endedBy ?? "-"]) line.insertCell().textContent = text;
     return line;
   }));
   if (incidents.length) command("incidentsCommand", `muster incidents ${incidents.at(-1).id}`);
@@ -384,16 +384,21 @@ function subject(all, predicate) {
 }
 // A node's name keeps its case.
 const sentence = text => text.replace(/^the /, "The ").replace(/^a /, "A ") + ". ";
-function verdict(when, { canLose, quorumHeld, missing, notReady = [], datastore }, nobody) {
-  const who = [subject(missing, "missing"), subject(notReady, "not Ready")].filter(Boolean).join(", ") || nobody;
+// `time` is the moment that the verdict is about.
+function verdict(when, time, { canLose, quorumHeld, missing, notReady = [], datastore }, nobody) {
+  const open = incidents.filter(i => i.from <= time && (i.to === null || i.to > time));
+  const trouble = open.slice(0, 3).map(i => `Incident ${i.id} is open: ${shortened(i.cause, 120)}`);
+  const who = [subject(missing, "missing"), subject(notReady, "not Ready")].filter(Boolean).join(", ")
+    || (open.length ? "" : nobody);
   const loss = !quorumHeld ? "there is no quorum, so nothing can be changed"
     : canLose < 0 ? "it is unknown what the cluster can lose"
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";
   const problems = datastore?.problems ?? [];
-  const isWell = canLose > 0 && !missing.length && !notReady.length && !problems.length;
+  const isWell = canLose > 0 && !missing.length && !notReady.length && !problems.length && !open.length;
   headline(!quorumHeld || datastore?.available === false ? "lost" : isWell ? "safe" : "thin",
-    problems.map(problem => sentence(problem.text)).join("") + `${when} ${loss}; ${who}.`);
+    [...problems.map(problem => problem.text), ...trouble].map(sentence).join("")
+      + `${when} ${loss}${who && "; " + who}.`);
 }
 // Shows a line of the header, or hides it if it has no words.
 function headerLine(id, words, isUrgent) {
@@ -410,7 +415,8 @@ function recordedVerdict() {
   if (!story.events.length) return;
   const [, canLose, quorumHeld] = story.ha.at(-1);
   const missing = story.nodes.filter(node => isSuspected(node.runs.at(-1))).map(node => node.name);
-  verdict(`As of ${stamp(timeOf(last()))}`, { canLose, quorumHeld, missing }, "no node is suspected");
+  const time = timeOf(last());
+  verdict(`As of ${stamp(time)}`, time, { canLose, quorumHeld, missing }, "no node is suspected");
 }
 
 // The selected event.
@@ -714,7 +720,7 @@ if (about.live) {
       words = `live from ${pulse.name}, leader ${pulse.leader}`;
     }
     if (state !== "lost") {
-      verdict(pulse.leader ? "Now" : `As ${shortened(pulse.name, 32)} sees it,`, pulse.present,
+      verdict(pulse.leader ? "Now" : `As ${shortened(pulse.name, 32)} sees it,`, Infinity, pulse.present,
         pulse.leader ? "no node is missing" : "no voter is missing");
     } else if (pulse) {
       headline("unknown", "The cluster's state is unknown: this page has no contact to it.");
