@@ -2,9 +2,11 @@
 
 import contextlib
 import json
+import re
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
@@ -18,48 +20,85 @@ from support.rollouts import reboot_all, state
 
 # The seconds from the moment at which `status` shows a fault to its message.
 MESSAGE_LIMIT = 60
-# The seconds by which a row's times may differ from what `status` showed.
+# The seconds by which a row's times may differ from what happened.
 TIME_LIMIT = 10
 TARGET = "/mnt/target"
 
 
+def say(words: str, at: float | None = None) -> None:
+    """Prints what happens, with its time."""
+    print(f"{time.strftime('%TZ', time.gmtime(at))} {words}")
+
+
+def note(words: str) -> float:
+    """Prints what happens now, and returns the time."""
+    say(words)
+    return time.time()
+
+
+@dataclass
+class Fault:
+    """What happened, and what the owner has learned of it."""
+
+    what: str
+    # The words that the row must have.
+    cause: str
+    caused: float
+    shown: float
+    mended: float
+    whole: float
+    rows: list[dict[str, Any]]
+    messages: list[dict[str, Any]]
+
+    def judge(self) -> None:
+        print(self.what)
+        require(f"it is one row, with {self.cause!r}", [self.cause in row["cause"] for row in self.rows] == [True])
+        require("it is one message, and one for its end", len(self.messages) == 2)
+        row, (alarm, end) = self.rows[0], self.messages
+        require_in_time("from status to the message", alarm["time"] - self.shown, MESSAGE_LIMIT)
+        require("the first says what to type", "To fix it: " in alarm["message"] or "the way back" in alarm["message"])
+        require("the second names the row", end["title"].startswith(f"Incident {row['id']} is over"))
+        began, ended = (datetime.fromisoformat(row[key]).timestamp() for key in ("began", "ended"))
+        require_in_time("between the fault and the row's beginning", abs(began - self.caused), TIME_LIMIT)
+        require("the row ends with the repair", self.mended - TIME_LIMIT <= ended <= self.whole + TIME_LIMIT)
+
+
 class Night:
-    """Plays faults one after another, and compares what the owner learns with what happened."""
+    """Plays faults one after another, and notes what the owner learns."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         # No fault touches this machine.
         self.witness = cluster.servers[1]
+        self.faults: list[Fault] = []
 
-    def rows(self) -> list[dict[str, Any]]:
-        """Returns the incidents that were not planned."""
-        listed = json.loads(self.witness.shell("muster incidents -o json"))["incidents"]
-        return [row for row in listed if not row["planned"]]
+    def rows(self, options: str = "") -> list[dict[str, Any]]:
+        rows: list[dict[str, Any]] = json.loads(self.witness.shell(f"muster incidents -o json {options}"))["incidents"]
+        return rows
 
-    def play(self, what: str, fault: AbstractContextManager[None], shows: Callable[[str], bool], cause: str) -> None:
-        """`shows` says whether the output of `status` has the fault."""
-        print(f"{time.strftime('%T')} {what}")
-        earlier_messages, earlier_rows, caused = len(ntfy.messages()), len(self.rows()), time.time()
+    def play(self, what: str, fault: AbstractContextManager[None], shows: str, cause: str) -> None:
+        """`shows` is a pattern for the output of `status` during the fault."""
+        earlier_messages, earlier_rows = len(ntfy.messages()), len(self.rows())
         with fault:
-            wait_until("the fault in status", lambda: shows(self.witness.attempt("muster status")[1]), pause=1)
-            shown = time.time()
-            alarm = wait_until("a message", lambda: ntfy.messages()[earlier_messages:], pause=1)[0]
-            print(f"  {alarm['title']}\n    " + alarm["message"].replace("\n", "\n    "))
-            require_in_time("from status to the message", alarm["time"] - shown, MESSAGE_LIMIT)
-            mended = time.time()
+            caused = note(what)
+            wait_until("the fault in status", lambda: re.search(shows, self.status()), pause=1)
+            shown = note("status shows it")
+            wait_until("a message", lambda: ntfy.messages()[earlier_messages:], pause=2)
+            mended = note("the message has come, and the repair begins")
         self.cluster.wait_until_whole(self.witness)
-        whole = time.time()
+        whole = note("the cluster is whole")
         wait_until("the message of the end", lambda: "is over" in ntfy.messages()[-1]["title"], pause=2)
+        rows, messages = self.rows()[earlier_rows:], ntfy.messages()[earlier_messages:]
+        self.faults.append(Fault(what, cause, caused, shown, mended, whole, rows, messages))
 
-        rows, titles = self.rows()[earlier_rows:], [each["title"] for each in ntfy.messages()[earlier_messages:]]
-        require(f"it is one row with its cause: {rows}", len(rows) == 1 and cause in rows[0]["cause"])
-        require(f"it is one message, and one for its end: {titles}", len(titles) == 2)
-        require("that names the row", titles[1].startswith(f"Incident {rows[0]['id']} is over"))
-        require("the first says what to type", "muster " in alarm["message"])
-        began, ended = (datetime.fromisoformat(rows[0][key]).timestamp() for key in ("began", "ended"))
-        print(f"  after the fault, status showed it at {shown - caused:.0f} s; the row says {began - caused:.0f} s")
-        require("the row begins with the fault", caused - TIME_LIMIT <= began <= shown + TIME_LIMIT)
-        require("the row ends with the repair", mended - TIME_LIMIT <= ended <= whole + TIME_LIMIT)
+    def status(self) -> str:
+        return self.witness.attempt("muster status")[1]
+
+    def report(self) -> None:
+        """Prints what the owner finds in the morning, and leaves the log in the lab's shared folder."""
+        for message in ntfy.messages():
+            say(f"{message['title']}\n{message['message']}\n", at=message["time"])
+        print(self.witness.attempt("muster incidents --all; muster export /shared/night.muster")[1])
 
 
 @contextlib.contextmanager
@@ -79,10 +118,6 @@ def full_target(leader: Machine) -> Iterator[None]:
     leader.shell(f"rm {TARGET}/filler; muster backup")
 
 
-def is_not_ready(name: str) -> Callable[[str], bool]:
-    return lambda status: any(name in line and "NotReady" in line for line in status.splitlines())
-
-
 @pytest.mark.shape(FULL)
 def test_night(cluster: Cluster, install: Callable[..., str]) -> None:
     """A full backup target, a worker's power cut, a hanging disk, a lost quorum, and a planned reboot."""
@@ -92,24 +127,31 @@ def test_night(cluster: Cluster, install: Callable[..., str]) -> None:
     with ntfy.running():
         leader = Machine(state(cluster)[0])
         offer_restic()
-        leader.shell(f"mkdir -p {TARGET}; mount -t tmpfs -o size=500m target {TARGET}")
+        leader.shell(f"mkdir -p {TARGET}; mount -t tmpfs -o size=200m target {TARGET}")
         cluster.type(leader, f"muster set backup.to={TARGET}")
         cluster.type(n1, f"muster set notify.to={ntfy.TOPIC}")
         require("ntfy shows the test", [each["title"] for each in ntfy.messages()] == ["A test from muster"])
 
         try:
-            night.play("a full backup target", full_target(leader), lambda status: "no space" in status, "backup")
-            leader.shell(f"muster unset backup.to; umount {TARGET}")
-            night.play("a worker's power cut", power_cut(cluster.worker), is_not_ready("n4"), "n4 did not respond")
-            night.play("a hanging disk", n3.hanging_disk(), lambda status: "high-availability: no" in status, "n3")
-            night.play("a lost quorum", power_cut(n1, n3), lambda status: "QUORUM LOST" in status, "n1 and n3")
+            night.play("a backup fails, since its target is full", full_target(leader), "backup of", "no space")
+            # Only this machine has the target, and it would not outlast the power cut.
+            leader.shell(f"muster unset backup.to; umount --lazy {TARGET}")
+            night.play("the worker n4 loses its power", power_cut(cluster.worker), "n4 .*(not ready|down)", "n4 did")
+            night.play("the disk of n3 hangs", n3.hanging_disk(), "high-availability: no", "the disk of n3 hangs")
+            night.play("n1 and n3 lose their power", power_cut(n1, n3), "no contact to a leader", "n1")
 
-            print(f"{time.strftime('%T')} a planned reboot")
+            say("muster reboot --all")
             messages, rows = ntfy.messages(), night.rows()
-            reboot_all(cluster)
+            reboot_all(cluster, lambda machine: say(f"{machine.name} is off"))
             cluster.wait_until_whole(n2)
-            require("the reboot is no unplanned row", night.rows() == rows)
-            require("the reboot gives no message", ntfy.messages() == messages)
+            say("the cluster is whole")
+            wait_until("the end of all rows", lambda: all(row["ended"] for row in night.rows("--all")), pause=2)
         finally:
-            print(n2.attempt("muster incidents")[1], *(each["title"] for each in ntfy.messages()), sep="\n")
-            n2.attempt("muster export /shared/night.jsonl")
+            night.report()
+
+        for fault in night.faults:
+            fault.judge()
+        require("the lost quorum names both servers", rows[-1]["nodes"] == ["n1", "n3"])
+        require("its impact is the worst one", rows[-1]["impact"].startswith("no writes"))
+        require("the reboot gives no row", night.rows() == rows)
+        require("and no message", ntfy.messages() == messages)

@@ -16,6 +16,8 @@ TOPIC = f"{SERVER}/the-owners-topic"
 def running() -> Iterator[None]:
     host = Machine("desk")
     serve = [str(LAB / "ntfy/bin/ntfy"), "serve", "--listen-http", f"{DESK}:2586"]
+    # A test polls more often than ntfy allows by default. The cluster's machines keep the limit.
+    serve += ["--visitor-request-limit-exempt-hosts", DESK]
     with open(host.folder / "ntfy.log", "ab") as log:
         server = subprocess.Popen([*host.enter(), *serve], env=ENVIRONMENT, stdout=log, stderr=log)
     try:
