@@ -120,7 +120,10 @@ let layers: [Target] = [
     ]),
   library(
     "Sources/Core/VolumeRules",
-    ["Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections"]),
+    [
+      "Basics", "ControllerKit", "KubernetesObjects", "Membership", "PlainText", "Projections",
+      "Replication",
+    ]),
   library(
     "Sources/Core/NodeControllers",
     [

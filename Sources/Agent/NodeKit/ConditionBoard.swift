@@ -114,10 +114,7 @@ package final class ConditionBoard: Sendable {
     let now = clock.now
     let certainFirst =
       conditions.filter { $0.unknownSince == nil } + conditions.filter { $0.unknownSince != nil }
-    let byRank = Dictionary(grouping: certainFirst.compactMap { $0.failure(at: now) }) { alert in
-      !alert.isAboutKubernetes
-        ? 0 : alert.isOne(of: "all-programs", .components, .podNetwork) ? 1 : 2
-    }
+    let byRank = Dictionary(grouping: certainFirst.compactMap { $0.failure(at: now) }, by: \.rank)
     return byRank.sorted { $0.key < $1.key }.flatMap(\.value)
   }
 }
@@ -136,6 +133,13 @@ extension Condition {
 }
 
 extension Alert {
+  /// Alerts of a lower rank cause those of a higher one.
+  fileprivate var rank: Int {
+    if !isAboutKubernetes { return 0 }
+    if isOne(of: "all-programs", .components, .podNetwork) { return 1 }
+    return isOne(of: .fence, .volumeReach, .volumeData) ? 2 : 3
+  }
+
   /// Its texts come from other programs and nodes, and go to terminals and into metrics.
   fileprivate var printable: Alert {
     var alert = self

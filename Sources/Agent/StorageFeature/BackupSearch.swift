@@ -27,15 +27,7 @@ struct BackupSearch: FeatureOperation {
 
   /// Returns the backups of the volumes that earlier claims of a name had, the last volume first.
   func earlierBackups(of claim: String, besides own: [String]) async throws -> [[StoredBackup]] {
-    guard cluster.setup[\.backupTarget] != nil else { return [] }
-    let state = cluster.setup.volumes
-    let others = (Array(state.saved.values) + state.deleted.values).filter {
-      !(own + [SavedData.cluster]).contains($0.value.name)
-    }.sorted { $0.index > $1.index }.map(\.value)
-    // Release 0.4.0 has noted the claim only at the target.
-    let known =
-      others.filter { $0.claim == claim }
-      + others.filter { $0.claim.isEmpty && state.deleted[$0.name] != nil }
+    let known = cluster.setup.earlierBackups(of: claim, besides: own)
     var found: [[StoredBackup]] = []
     for data in known.prefix(Self.limit) {
       do { found.append(try await backups(of: data.name).filter { $0.claim == claim }) } catch

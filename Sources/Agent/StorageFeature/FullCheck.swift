@@ -1,11 +1,13 @@
 import AgentAPI
 import Basics
+import ControllerKit
 import Logging
 import Membership
 import NodeKit
 import PlainText
 import Platform
 import Projections
+import VolumeRules
 import Volumes
 
 /// Reads all data of repositories at the target, on this node. For a volume that gets backups, the
@@ -24,6 +26,9 @@ struct FullCheck: FeatureOperation {
     // The log of a restored cluster lacks the volumes that were first saved in the last round.
     let names = Set(rows.map(\.volume)).union(state.saved.keys).union(state.deleted.keys)
     var problems: [String] = []
+    for row in rows where Self.getsBackups(row.volume, among: rows) {
+      if let problem = await doubtCopy(of: row) { problems.append(problem) }
+    }
     for name in names.sorted() {
       if let problem = try await check(name, among: rows, report) { problems.append(problem) }
     }
@@ -41,6 +46,20 @@ struct FullCheck: FeatureOperation {
       if let problem { problems.append(problem) }
     }
     return problems
+  }
+
+  /// Has the backup that follows compare all of a volume's local copy.
+  /// - Returns: why it will not.
+  private func doubtCopy(of row: VolumeList.Row) async -> String? {
+    guard let member = Member.named(row.node, in: cluster), member.comparesVolumes else {
+      return nil
+    }
+    do {
+      _ = try await VolumeCalls(agent).perform(VolumeRequest(.doubtCopy, row.volume), on: member)
+      return nil
+    } catch {
+      return "\(row.claim): its local copy is not compared (\(error))"
+    }
   }
 
   private func rows() async throws -> [VolumeList.Row] {

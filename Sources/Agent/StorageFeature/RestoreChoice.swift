@@ -128,6 +128,11 @@ struct RestoreChoice {
         "warning: a database may not start from it. For the consistent backup of "
           + "\(sound.time.rfc3339), add: --snapshot \(sound.shortID)")
     }
+    if backup.kind == .live, let dumped = older.first(where: { $0.kind == .dumped }) {
+      lines.append(
+        "warning: it has no whole dump. For the backup with a dump of \(dumped.time.rfc3339), add: "
+          + "--snapshot \(dumped.shortID)")
+    }
     if let earlier = older.first(where: { $0.volume != backup.volume }) {
       lines.append(
         "note: an earlier claim of that name had \(earlier.volume). For its backup of "

@@ -25,6 +25,9 @@ extension Storage {
     case .findDirectory(let volume, let id): try await perform(VolumeRequest(.find, volume), on: id)
     case .trashDirectory(let volume, let id):
       try await perform(VolumeRequest(.trash, volume), on: id)
+    case .compare(let volumes, let round, let id):
+      .isUnchanged(
+        try await calls.compare(VolumeComparison(of: volumes, with: round), on: member(id)))
     case .volumeJob(let job, let id):
       .jobEnded(try await finish(job, on: member(id), in: cluster))
     }

@@ -15,7 +15,8 @@ package struct Storage: AgentFeature {
 
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
-    case .controlPlane: [VolumeRestorer(agent), StrayKeeper(agent: agent)]
+    case .controlPlane:
+      [VolumeRestorer(agent), AutomaticRestorer(agent), StrayKeeper(agent: agent)]
     case .components(let components):
       [
         CopyKeeper(agent: agent),
@@ -57,6 +58,9 @@ package struct Storage: AgentFeature {
       server.progress(API.changeVolumes) {
         try await TransferOperation(agent).run($0, actor: $1, report: $2)
       },
+      server.progress(API.awaitVolumes) { volumes, _, _ in
+        try await ArrivalCheck(agent).require(volumes: volumes)
+      },
       server.progress(API.backUp) {
         try await BackupOperation(agent).run($0, actor: $1, report: $2)
       },
@@ -72,6 +76,11 @@ package struct Storage: AgentFeature {
       },
       server.answer(API.volumeJob) {
         try await VolumeJobRunner(agent).take($0.body(upTo: JobRequest.sizeLimit))
+      },
+      server.answer(API.areVolumesUnchanged) {
+        let comparison = try await $0.body
+        return try await PersistentCopies(directories).areUnchanged(
+          comparison.volumes, since: comparison.round)
       },
       server.answer(API.volumePlace) {
         try await agent.place(of: $0.query[.volume] ?? "")

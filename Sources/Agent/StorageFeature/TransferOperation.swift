@@ -14,8 +14,9 @@ import VolumeRules
 /// then only watches: the leader's `TransferController` takes the steps.
 struct TransferOperation: FeatureOperation {
   let agent: any NodeAccess
-  /// Whether the events' reasons have the plans, since no operator sees the output.
-  var recordsPlans = false
+  /// Whether no operator sees the output. Then the events' reasons have the plans, and it does not
+  /// wait for the pods, which have alerts of their own.
+  var isUnattended = false
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -65,12 +66,15 @@ struct TransferOperation: FeatureOperation {
     let transfers = plans.map(\.transfer)
     let outcome = try await follow(transfers, on: node, report)
     var failures = outcome.failures
-    if failures.isEmpty, !change.isForced {
-      try await SchedulingCheck(agent: agent, transfers: transfers, actor: actor)
-        .requirePods(check.endingPods.count, report)
+    guard !failures.isEmpty else {
+      if !isUnattended {
+        try await requireArrival(of: transfers, check, isForced: change.isForced, actor, report)
+      }
+      let end = change.isForced || isUnattended ? "." : ", where its pods start."
+      for line in outcome.arrivals { report(ProgressLine(output: line + end)) }
+      return
     }
-    for line in outcome.arrivals { report(ProgressLine(output: line)) }
-    guard !failures.isEmpty else { return }
+    for line in outcome.arrivals { report(ProgressLine(output: line + ".")) }
     do { try await new.withdraw() } catch {
       failures.append("The new claims are not deleted: \(error)")
     }
@@ -80,7 +84,7 @@ struct TransferOperation: FeatureOperation {
 
   private func reason(for plan: TransferPlanner.PlannedTransfer, of change: VolumeChange) -> String
   {
-    guard recordsPlans else { return change.reason }
+    guard isUnattended else { return change.reason }
     let text = "\(change.reason): \(plan.sentence.replacing("\n", with: "; "))"
     return String(decoding: text.utf8.prefix(1000), as: UTF8.self)
   }
@@ -125,9 +129,54 @@ struct TransferOperation: FeatureOperation {
       }
       try await awaitObject(of: placement)
       let state = transfer.isRestore ? "is restored on" : "is on"
-      arrivals.append("\(transfer.claim) \(state) \(placement.node), where its pods start.")
+      arrivals.append("\(transfer.claim) \(state) \(placement.node)")
     }
     return (arrivals, failures)
+  }
+
+  /// Throws unless the applications have the data. A move whose pods cannot run is taken back.
+  private func requireArrival(
+    of transfers: [VolumeTransfer], _ check: TransferCheck, isForced: Bool, _ actor: String,
+    _ report: ProgressHandler
+  ) async throws {
+    do {
+      try await ArrivalCheck(agent).require(
+        volumes: transfers.map(\.volume), pods: isForced ? nil : check.returningPodCount)
+    } catch {
+      let moves = transfers.filter { !$0.isRestore && $0.origin != .alreadyThere }
+      if error is ArrivalCheck.Unschedulable, !moves.isEmpty, !check.endingPods.isEmpty {
+        try await takeBack(moves, because: "\(error)", actor, report)
+      }
+      guard error.exitStatus != .damaged else { throw error }
+      let nodes = Set(transfers.map { check.cluster.name(of: $0.to) }).sorted()
+      let claims = transfers.map(\.claim)
+      let next =
+        error is ArrivalCheck.Unschedulable
+        ? "Remove that cause, or take the data to a node that fits: muster volume move "
+          + "\(claims.joined(separator: " ")) NODE"
+        : "See: muster kubectl get pods --namespace \(claims[0].prefix { $0 != "/" })"
+      throw Failure(
+        "the data of \(shortList(claims)) is on \(shortList(nodes)), but \(error). \(next)",
+        .incomplete)
+    }
+  }
+
+  private func takeBack(
+    _ moves: [VolumeTransfer], because reason: String, _ actor: String, _ report: ProgressHandler
+  ) async throws -> Never {
+    report(ProgressLine(progress: "the move is taken back, since \(reason)"))
+    for (node, own) in Dictionary(grouping: moves, by: \.from).sorted(by: { $0.key < $1.key }) {
+      var change = VolumeChange(.move, claims: own.map(\.claim))
+      change.node = node
+      change.isForced = true
+      change.reason = "the scheduler did not place its pods"
+      do { try await run(change, actor: actor, report: report) } catch {
+        throw Failure("\(reason), and the way back to \(node) has failed: \(error)")
+      }
+    }
+    throw Failure(
+      "the move was taken back, since \(reason). Choose another node; to move it all the same, "
+        + "add --force", .refused)
   }
 
   /// Waits some seconds until Kubernetes shows the volume on its node, for the next command.

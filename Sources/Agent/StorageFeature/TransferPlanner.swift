@@ -17,7 +17,13 @@ struct TransferPlanner: FeatureOperation {
   /// A transfer that can begin.
   struct PlannedTransfer {
     var transfer: VolumeTransfer
+    /// What its data takes; nil if that is not known.
     var size: Int64?
+    var inodes: Int64?
+    /// What a restore takes.
+    var backup: StoredBackup?
+    /// Whether it puts a folder into the trash of the node that gets it.
+    var replacesFolder = false
     /// What it does, for the operator.
     var sentence: String
     /// For a new claim: what it was like, and whether it has the name of the saved one.
@@ -39,13 +45,25 @@ struct TransferPlanner: FeatureOperation {
 
   func plans(for change: VolumeChange, _ check: TransferCheck) async throws -> [PlannedTransfer] {
     try requireResting(check)
+    try check.requireLasting(try await agent.kubernetes.list(PersistentVolumeClaim.all))
     var plans =
       change.action == .move
       ? try await planMove(change, check) : try await planRestore(change, check)
     for (id, own) in Dictionary(grouping: plans, by: \.transfer.to) {
       guard let target = check.cluster.node(id) else { continue }
       let inventory = try await requireRoom(for: own, on: target, isForced: change.isForced)
+      let keepsTrash =
+        !check.cluster.setup[\.trashGivesWay]
+        || inventory.roomBesideTrash.map { Self.lack(for: own, in: $0) == nil } ?? true
       for (place, plan) in plans.enumerated() where plan.transfer.to == id {
+        plans[place].transfer.keepsReserve = !change.isForced
+        if plan.replacesFolder {
+          plans[place].sentence +=
+            keepsTrash
+            ? "\nthe present folder goes to the trash"
+            : "\nwarning: the present folder may be deleted for good at once, since the disk of "
+              + "\(target.name) would be too full to keep it. Make room there first"
+        }
         if plan.transfer.isRestore, inventory.links?.contains(plan.transfer.volume) == true {
           plans[place].sentence +=
             "\nwarning: its folder is a link, and only that link goes to the trash. The restored "
@@ -143,13 +161,25 @@ struct TransferPlanner: FeatureOperation {
         "\(target.name) has its volumes in \(inventory.folder), and the path \(odd.transfer.path) "
           + "cannot change. Choose a node with the same data directory", .refused)
     }
-    let size = plans.compactMap(\.size).reduce(0, &+)
-    guard let room = inventory.room, room < size, !isForced else { return inventory }
+    let room = DiskAmount(bytes: inventory.room ?? .max, inodes: inventory.roomInInodes ?? .max)
+    guard let (needed, free) = Self.lack(for: plans, in: room), !isForced else { return inventory }
     throw Failure(
-      "the data takes \(VolumeList.text(ofSize: size)), and \(target.name) has room for "
-        + "\(VolumeList.text(ofSize: room)) in \(inventory.folder), beyond the reserve that "
-        + "keeps pods from being evicted. Make room there; to go on all the same, add --force",
+      "the data takes \(needed), and \(target.name) has room for \(free) in \(inventory.folder), "
+        + "beyond the reserve that keeps pods from being evicted. Make room there; to go on all "
+        + "the same, add --force",
       .refused)
+  }
+
+  /// Returns the words for what some transfers need, and for a room that is less; nil if they fit.
+  private static func lack(for plans: [PlannedTransfer], in room: DiskAmount)
+    -> (needed: String, free: String)?
+  {
+    let size = plans.compactMap(\.size).reduce(0, &+)
+    if size > room.bytes {
+      return (VolumeList.text(ofSize: size), VolumeList.text(ofSize: room.bytes))
+    }
+    let inodes = plans.compactMap(\.inodes).reduce(0, &+)
+    return inodes > room.inodes ? ("\(inodes) inodes", "\(room.inodes)") : nil
   }
 
   // MARK: A move
@@ -174,10 +204,12 @@ struct TransferPlanner: FeatureOperation {
       guard source.hasVolumeJobs else {
         throw Failure("\(from) needs muster 0.4.0. See: muster nodes -o wide", .refused)
       }
-      let size = try await calls.inventory(of: volume.fullName, on: source).sizes[volume.fullName]
+      let inventory = try await calls.inventory(of: volume.fullName, on: source)
+      let size = inventory.sizes[volume.fullName]
       plans.append(
         PlannedTransfer(
           transfer: transfer(of: volume, to: target, .node(source.id), in: cluster), size: size,
+          inodes: inventory.inodes?[volume.fullName],
           sentence: "\(volume.claim) (\(VolumeList.text(ofSize: size))) moves from \(from) to "
             + target.name))
     }
@@ -270,8 +302,9 @@ struct TransferPlanner: FeatureOperation {
     }
     if backup.correctedTime == nil { sentence += age }
     if let size = backup.size { sentence += "; that backup has \(VolumeList.text(ofSize: size))" }
-    if check.isInReach(volume) { sentence += "; the present folder goes to the trash" }
-    return PlannedTransfer(transfer: transfer, size: backup.size, sentence: sentence)
+    return PlannedTransfer(
+      transfer: transfer, size: backup.size, inodes: backup.inodes, backup: backup,
+      replacesFolder: check.isInReach(volume), sentence: sentence)
   }
 
   /// Without `--node`, a volume stays on its node if that is up. The others go to one node.

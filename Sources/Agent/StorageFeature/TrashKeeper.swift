@@ -1,3 +1,4 @@
+import AgentAPI
 import Basics
 import Logging
 import Membership
@@ -22,10 +23,8 @@ struct TrashKeeper: Keeper {
   private static let sweepInterval = Duration.seconds(3600)
   /// After a restore, the leader needs this long to take volumes back out of the trash.
   private static let startDelay = Duration.seconds(600)
-  private static let evictionPercent = VolumeDirectories.evictionPercent
-  private static let givingWayPercent = evictionPercent + 2
   /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
-  private static let notablePercent = 1
+  private static let notablePercent: Int64 = 1
 
   /// The parts of a pass. One that fails holds up no other.
   private enum Step: CaseIterable { case secure, removeLeftovers, expire, giveWay, warn, saveAges }
@@ -39,7 +38,7 @@ struct TrashKeeper: Keeper {
     /// What has begun to leave early, and is not in the record yet.
     var unrecorded: VolumeDirectories.TrashEntry?
     /// The size of the trash, for as long as it has these entries.
-    var measured: (entries: [VolumeDirectories.TrashEntry], size: Int) = ([], 0)
+    var measured: (entries: [VolumeDirectories.TrashEntry], size: DiskAmount) = ([], DiskAmount())
   }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
@@ -60,7 +59,7 @@ struct TrashKeeper: Keeper {
       case .expire: if sweeps { try await expire(at: now) }
       case .giveWay: if now >= state.givesWayFrom ?? now { try await giveWay(pass) }
       case .warn:
-        guard let disk = try await crowdedDisk(below: Self.evictionPercent) else { return }
+        guard let disk = try await crowdedDisk(for: .volume) else { return }
         pass.report(warning(about: disk, on: pass.node))
       case .saveAges: try await ages.save()
       }
@@ -78,12 +77,12 @@ struct TrashKeeper: Keeper {
 
   private mutating func giveWay(_ pass: KeeperPass) async throws {
     // A copy for backups goes first, since it can be made again.
-    if try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
+    if try await crowdedDisk(for: .trash) != nil, await givesWay(),
       try await PersistentCopies(directories).giveWay()
     {
       return
     }
-    while try await crowdedDisk(below: Self.givingWayPercent) != nil, await givesWay(),
+    while try await crowdedDisk(for: .trash) != nil, await givesWay(),
       let oldest = state.measured.entries.min(by: { $0.deleted < $1.deleted })
     {
       if !directories.isHalfDeleted(oldest) {
@@ -106,25 +105,32 @@ struct TrashKeeper: Keeper {
     state.unrecorded = nil
   }
 
-  /// Returns the disk if less than that percentage is free, and the trash takes a notable part.
-  private mutating func crowdedDisk(below percent: Int) async throws -> DiskSpace? {
-    let disk = try await LocalMachine.read(directories.trash) { path in
-      try PathReader.exists(path) ? LocalMachine.space(at: path) : nil
-    }
-    guard let disk, disk.free < disk.size / 100 * percent else { return nil }
+  /// Returns the disk if it lacks the room for a use, and the trash takes a notable part of that.
+  private mutating func crowdedDisk(for use: DiskBudget.Use) async throws -> DiskSpace? {
+    guard try await LocalMachine.status(of: directories.trash) != nil else { return nil }
+    let space = try await directories.space()
+    guard space.isFull(for: use) else { return nil }
     let entries = try await directories.trashEntries()
     if entries != state.measured.entries {
       state.measured = (entries, try await directories.trashSize())
     }
-    return state.measured.size > disk.size / 100 * Self.notablePercent ? disk : nil
+    let room = space.room(for: use)
+    let size = state.measured.size
+    let takesBytes = size.bytes > Int64(space.disk.size) / 100 * Self.notablePercent
+    let takesInodes = size.inodes > Int64(space.disk.inodes) / 100 * Self.notablePercent
+    return room.bytes == 0 && takesBytes || room.inodes == 0 && takesInodes ? space.disk : nil
   }
 
   private func warning(about disk: DiskSpace, on node: String) -> Alert {
-    let used = 100 - disk.free / max(disk.size / 100, 1)
+    let bytes = 100 - disk.free / max(disk.size / 100, 1)
+    let inodes = disk.inodes == 0 ? 0 : 100 - disk.freeInodes / max(disk.inodes / 100, 1)
+    let size = state.measured.size
+    let text =
+      bytes >= inodes
+      ? "is \(bytes) % full, and deleted volumes take \(size.bytes >> 20) MiB"
+      : "has \(inodes) % of its inodes in use, and deleted volumes take \(size.inodes)"
     return Alert(
-      condition, of: node,
-      text: "the disk of the volumes on \(node) is \(used) % full, and deleted volumes take "
-        + "\(state.measured.size >> 20) MiB in its trash",
+      condition, of: node, text: "the disk of the volumes on \(node) \(text) in its trash",
       fix: "to delete them for good, on \(node): rm -r \(shellQuoted(directories.trash))")
   }
 }

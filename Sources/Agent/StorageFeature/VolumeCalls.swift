@@ -17,6 +17,8 @@ import Volumes
 package struct VolumeCalls: FeatureOperation {
   /// How long a node may be silent during a job, as while its agent restarts.
   private static let silenceLimit = Duration.seconds(30)
+  /// After this time, volumes count as changed.
+  private static let comparisonLimit = Duration.seconds(10)
 
   package let agent: any NodeAccess
 
@@ -29,6 +31,17 @@ package struct VolumeCalls: FeatureOperation {
     }
     if request.action == .make { try Self.check(path, endsIn: request.name, from: member.name) }
     return path
+  }
+
+  /// Returns whether some volumes are known to have had no writes since their backups.
+  func compare(_ comparison: VolumeComparison, on member: Member) async throws -> Bool {
+    try await TimeLimit.require(Self.comparisonLimit, of: member.name) {
+      let route = API.areVolumesUnchanged(comparison)
+      return try await agent.call(route, at: member, timeout: Self.comparisonLimit) {
+        try await PersistentCopies(VolumeDirectories(directory)).areUnchanged(
+          comparison.volumes, since: comparison.round)
+      }
+    }
   }
 
   /// A node's path goes into a volume's object. After a move, a pod mounts it on another node.

@@ -103,8 +103,11 @@ struct VolumeJobRunner: FeatureOperation {
     try await VolumeSender(agent).requireUnmounted(volume)
     let place = try await agent.place(of: volume)
     guard let home = place.node, home != settings.name, place.way == nil else { return }
-    try await directories.discard(volume, because: .moved, at: .now)
-    logger.notice("the volume \(volume) is on \(home), so its folder here went to the trash")
+    let isReplaced = place.isReplaced == true
+    try await directories.discard(volume, because: isReplaced ? .replaced : .moved, at: .now)
+    let remark = isReplaced ? ". It has the writes that the restored backup lacks" : ""
+    logger.notice(
+      "the volume \(volume) is on \(home), so its folder here went to the trash\(remark)")
   }
 }
 

@@ -112,9 +112,14 @@ package struct VolumeQueries: FeatureOperation {
   /// Returns the volumes as Kubernetes has them now.
   func current(in cluster: Cluster) async throws -> VolumeList {
     let client = agent.kubernetes
-    return try await VolumeList(
+    var list = try await VolumeList(
       client.list(PersistentVolume.all), claims: ObjectList(client.list(PersistentVolumeClaim.all)),
       nodes: client.list(Node.all), cluster, at: .now)
+    // The leader acts on these objects.
+    if let objects = try agent.controlPlane("list volumes").observation?.lastKnownObjects {
+      list.addAnnotations(from: objects, in: cluster, at: .now)
+    }
+    return list
   }
 
   /// Returns the members that can be asked for their directories.

@@ -13,6 +13,7 @@ struct VolumeReceiver: FeatureOperation {
 
   private static let lookInterval = Duration.seconds(3)
   private static let unmountLimit = Duration.seconds(300)
+  private static let senderAttempts = 40
   /// The other node sends nothing while it passes over files that have not changed.
   private static let longestSilence = Duration.seconds(900)
 
@@ -39,8 +40,12 @@ struct VolumeReceiver: FeatureOperation {
         }
       }
       switch stage {
-      case .copying: try await DirectoryCopy.catchUp { try await fetch(parts, isLast: false) }
-      case .stopping: try await fetch(parts, isLast: true)
+      case .copying:
+        try await writing(parts.map(\.1)) { [parts] in
+          try await DirectoryCopy.catchUp { try await fetch(parts, isLast: false) }
+        }
+      case .stopping:
+        try await writing(parts.map(\.1)) { [parts] in try await fetch(parts, isLast: true) }
       case .installing: try await TransferDirectory.install(parts.map(\.0))
       case .arrived, .failed: break
       }
@@ -57,21 +62,49 @@ struct VolumeReceiver: FeatureOperation {
           from: existingRepository(of: transfer.original ?? transferDirectory.volume))
         continue
       }
-      try await transferDirectory.receive { since, pass, pipe in
-        let route = API.volumeChanges.with(.volume, transferDirectory.volume).with(.since, since)
-          .with(
-            .pass, pass)
-        do { try await pull(route, from: source, into: pipe) } catch
-          where error.exitStatus == .unreachable
-        {
-          throw await senderError(of: route, at: source) ?? error
-        }
+      try await whileSenderRestarts {
+        try await receive(transferDirectory, from: source, isLast: isLast)
       }
-      guard isLast else { continue }
-      let route = API.volumeDigest.with(.volume, transferDirectory.volume).with(
-        .countsAliases, false)
-      try await transferDirectory.verify { try await digest(route, at: source) }
     }
+  }
+
+  private func receive(
+    _ transferDirectory: TransferDirectory, from source: NodeAddress, isLast: Bool
+  )
+    async throws
+  {
+    let volume = transferDirectory.volume
+    try await transferDirectory.receive { since, pass, pipe in
+      let route = API.volumeChanges.with(.volume, volume).with(.since, since).with(.pass, pass)
+      do { try await pull(route, from: source, into: pipe) } catch
+        where error.exitStatus == .unreachable
+      {
+        throw await senderError(of: route, at: source) ?? error
+      }
+    }
+    guard isLast else { return }
+    let route = API.volumeDigest.with(.volume, volume).with(.countsAliases, false)
+    try await transferDirectory.verify { try await digest(route, at: source) }
+  }
+
+  /// Runs work that takes room on the disk of the volumes.
+  private func writing(
+    _ transfers: [VolumeLocation.ActiveTransfer],
+    _ work: @escaping @Sendable () async throws -> Void
+  ) async throws {
+    guard transfers.contains(where: { $0.keepsReserve == true }) else { return try await work() }
+    try await directories.keepingReserve(work)
+  }
+
+  /// Repeats work while the other node does not answer. If that node is down, the leader ends the
+  /// transfer sooner.
+  private func whileSenderRestarts(_ work: () async throws -> Void) async throws {
+    for _ in 1..<Self.senderAttempts {
+      do { return try await work() } catch  where error.exitStatus == .unreachable {
+        try await Task.sleep(for: Self.lookInterval)
+      }
+    }
+    try await work()
   }
 
   // MARK: A volume without a group

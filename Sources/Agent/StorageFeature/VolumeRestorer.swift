@@ -129,7 +129,7 @@ struct VolumeRestorer: Keeper, FeatureOperation {
     }
     change.reason = "the cluster was restored"
     var moving = TransferOperation(agent)
-    moving.recordsPlans = true
+    moving.isUnattended = true
     try await moving.run(change, actor: settings.name) { line in
       if let text = line.progress ?? line.output { logger.notice("\(text)") }
     }

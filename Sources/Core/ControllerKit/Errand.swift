@@ -37,6 +37,7 @@ package enum Errand: Hashable, Sendable {
 package enum ErrandResult: Equatable, Sendable {
   case directory(path: String)
   case noDirectory
+  case isUnchanged(Bool)
   case jobEnded(VolumeJobResult)
   case switchedOff
   /// The problem is nil if the operator has no such program.

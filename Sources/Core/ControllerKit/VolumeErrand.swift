@@ -6,6 +6,8 @@ package enum VolumeErrand: Hashable, Sendable {
   case makeDirectory(volume: String, on: NodeID)
   case findDirectory(volume: String, on: NodeID)
   case trashDirectory(volume: String, on: NodeID)
+  /// Asks whether some volumes have had no writes since their backups of a round.
+  case compare(volumes: [String], round: UInt64, on: NodeID)
   /// Ends when the job has.
   case volumeJob(VolumeJob, on: NodeID)
 

@@ -140,7 +140,8 @@ package struct StatusReport: Hashable, Sendable {
   }
 
   /// Returns the most urgent advice. A failure of the datastore comes first. A missing voter is
-  /// more urgent than a warning or a component, whose alert may even outlive its node.
+  /// more urgent than a warning or a component, whose alert may even outlive its node, but not than
+  /// data that is out of reach.
   private static func nextStep(
     _ facts: StatusFacts, _ health: ObservedHealth?, _ availability: HighAvailability,
     _ nodes: NodeTable
@@ -149,7 +150,10 @@ package struct StatusReport: Hashable, Sendable {
     let state = facts.cluster
     let areVotersWell = availability.uncounted.isEmpty
     var steps = facts.datastore?.failures.map(\.fix) ?? []
-    steps += facts.alerts.filter { areVotersWell || !$0.isAboutKubernetes }.map(\.fix)
+    let urgent = facts.alerts.filter {
+      areVotersWell || !$0.isAboutKubernetes || $0.isOne(of: .volumeReach, .volumeData)
+    }
+    steps += urgent.map(\.fix)
     if areVotersWell { steps += facts.datastore?.remarks.map(\.fix) ?? [] }
     steps.append(health.stalledElection?.remedy(in: state))
     steps.append(

@@ -24,6 +24,7 @@ extension WireEnvelope.OneOf_Event {
           $0.after = placement.after
           $0.formerNodes = placement.formerNodes
           $0.problem = placement.problem
+          $0.replaced = placement.isReplaced
         })
     case .backupBegun(let start):
       self = .backupBegun(
@@ -32,6 +33,7 @@ extension WireEnvelope.OneOf_Event {
           $0.regular = start.regular.milliseconds
           $0.retry = start.retried != nil
           $0.retried = start.retried ?? []
+          $0.frequent = start.isFrequent
         })
     case .backupEnded(let outcome):
       self = .backupEnded(
@@ -61,6 +63,8 @@ extension WireVolumeMoving {
     group = transfer.group?.id ?? 0
     groupSize = UInt32(clamping: transfer.group?.size ?? 0)
     original = transfer.original ?? ""
+    keepsReserve = transfer.keepsReserve
+    outage = transfer.outage ?? 0
     switch transfer.origin {
     case .node(let id): source = id.rawValue
     case .backup(let id): snapshot = id
@@ -82,6 +86,7 @@ extension WireSavedData {
     loss = data.loss
     lossTime = data.lossTime?.milliseconds ?? 0
     sharesDisk = data.sharesDisk
+    claimSaved = data.isClaimSaved
   }
 }
 
@@ -111,6 +116,8 @@ extension VolumeEvent {
       transfer.group = TransferGroup(id: wire.group, size: Int(wire.groupSize))
     }
     if !wire.original.isEmpty { transfer.original = wire.original }
+    transfer.keepsReserve = wire.keepsReserve
+    if wire.outage != 0 { transfer.outage = wire.outage }
     self = .moving(transfer)
   }
 
@@ -122,17 +129,19 @@ extension VolumeEvent {
   }
 
   init(_ wire: WireVolumePlaced) {
-    self = .placed(
-      VolumePlacement(
-        volume: wire.volume, node: wire.node, after: wire.after, formerNodes: wire.formerNodes,
-        problem: wire.problem))
+    var placement = VolumePlacement(
+      volume: wire.volume, node: wire.node, after: wire.after, formerNodes: wire.formerNodes,
+      problem: wire.problem)
+    placement.isReplaced = wire.replaced
+    self = .placed(placement)
   }
 
   init(_ wire: WireBackupBegun) throws(MalformedData) {
-    self = .backupBegun(
-      RoundStart(
-        after: wire.after, regular: try Self.time(wire.regular, "BackupBegun.regular"),
-        retried: wire.retry ? wire.retried : nil))
+    var start = RoundStart(
+      after: wire.after, regular: try Self.time(wire.regular, "BackupBegun.regular"),
+      retried: wire.retry ? wire.retried : nil)
+    start.isFrequent = wire.frequent
+    self = .backupBegun(start)
   }
 
   init(_ wire: WireBackupEnded) throws(MalformedData) {
@@ -162,6 +171,7 @@ extension VolumeEvent {
     data.loss = wire.loss
     if wire.lossTime != 0 { data.lossTime = try time(wire.lossTime, "SavedData.loss_time") }
     data.sharesDisk = wire.sharesDisk
+    data.isClaimSaved = wire.claimSaved
     return data
   }
 

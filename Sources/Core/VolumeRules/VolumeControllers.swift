@@ -5,4 +5,5 @@ package let volumeControllers: [any Controller] = [
   VolumeController(),
   TransferController(),
   BackupController(),
+  ClaimAnnotationController(),
 ]

@@ -13,11 +13,15 @@ extension VolumeDirectories {
   /// The kubelet begins to evict pods when this percentage of its disk is free.
   package static let evictionPercent: Int = 15
 
+  /// A disk gets much less than a hundredth fuller in this time.
+  private static let reserveLookInterval = Duration.milliseconds(200)
+
   /// Has what jobs need while they run. What no job uses is left over.
   private var workDirectories: String { dataDirectory.volumes + "/work" }
   private static let usedWork = Shared<Set<String>>([])
 
-  func space() async throws -> DiskBudget {
+  /// Returns the account of the volumes' disk.
+  package func space() async throws -> DiskBudget {
     try await LocalMachine.read(dataDirectory.volumes) { _ in try readSpace() }
   }
 
@@ -53,11 +57,16 @@ extension VolumeDirectories {
 
   /// - Parameter volume: the only one to measure; nil for all, and the trash.
   package func inventory(of volume: String?, at now: Timestamp) async throws -> VolumeInventory {
-    let room = try await space().room(for: .volume).bytes
-    var inventory = VolumeInventory(folder: dataDirectory.volumes, room: room)
+    let space = try await space()
+    var spare = DiskAmount()
     if volume == VolumeInventory.onlyRoom {
-      inventory.room? += try await PersistentCopies(self).spareSize()
+      spare.bytes = try await PersistentCopies(self).spareSize()
+      spare.inodes = try await PersistentCopies(self).spareSize(inInodes: true)
     }
+    let room = space.room(for: .volume, freeing: spare)
+    var inventory = VolumeInventory(folder: dataDirectory.volumes, room: room.bytes)
+    inventory.roomInInodes = room.inodes
+    inventory.roomBesideTrash = space.room(for: .trash, freeing: spare)
     let present = try await LocalMachine.names(in: dataDirectory.volumes).filter {
       $0.hasPrefix("pvc-")
     }
@@ -72,6 +81,11 @@ extension VolumeDirectories {
       of: names.map { "\(dataDirectory.volumes)/\($0)" } + trashed.map(\.path) + copies,
       within: .seconds(volume == nil ? 5 : 600), needsAll: volume != nil)
     for name in names { inventory.sizes[name] = sizes["\(dataDirectory.volumes)/\(name)"] }
+    if let volume, names == [volume] {
+      let counts = try await self.sizes(
+        of: ["\(dataDirectory.volumes)/\(volume)"], inInodes: true, within: .seconds(600))
+      inventory.inodes = counts.values.first.map { [volume: $0] }
+    }
     inventory.copies = copies.map { VolumeList.Copy(path: $0, sizeBytes: sizes[$0]) }
     inventory.trash = trashed.map { entry in
       var row = VolumeList.Trashed(
@@ -81,6 +95,27 @@ extension VolumeDirectories {
       return row
     }
     return inventory
+  }
+
+  /// Runs work that writes beside the volumes. The copies for backups give way to it, and it is
+  /// cancelled before it takes the room that keeps pods from being evicted.
+  package func keepingReserve(_ work: @escaping @Sendable () async throws -> Void) async throws {
+    try await withThrowingTaskGroup(of: Void.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask(operation: work)
+      tasks.addTask {
+        while true {
+          try await Task.sleep(for: Self.reserveLookInterval)
+          guard try await space().isFull(for: .copyInUse) else { continue }
+          _ = try await PersistentCopies(self).giveWay()
+          guard try await space().isFull(for: .volume) else { continue }
+          throw Failure(
+            "the disk of its volumes is nearly full, in bytes or in inodes. Make room there; to "
+              + "fill it all the same, add --force")
+        }
+      }
+      try await tasks.next()
+    }
   }
 
   /// Gives `body` an empty directory on the disk of the volumes, and deletes that afterwards.

@@ -1,5 +1,6 @@
 // Lists and empties the trash.
 
+package import AgentAPI
 package import Basics
 import Glibc
 import Membership
@@ -62,8 +63,10 @@ extension VolumeDirectories {
     }
   }
 
-  /// Returns the bytes that the trash takes on its disk.
-  package func trashSize() async throws -> Int {
-    Int(try await sizes(of: [trash], within: Self.limit).values.reduce(0, +))
+  /// Returns what the trash takes of its disk.
+  package func trashSize() async throws -> DiskAmount {
+    let bytes = try await sizes(of: [trash], within: Self.limit)
+    let inodes = try await sizes(of: [trash], inInodes: true, within: Self.limit)
+    return DiskAmount(bytes: bytes.values.reduce(0, +), inodes: inodes.values.reduce(0, +))
   }
 }

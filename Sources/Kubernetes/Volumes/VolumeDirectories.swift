@@ -59,9 +59,11 @@ package struct VolumeDirectories: Sendable {
       }
     case .look where try !PathReader.exists(path):
       return try deletedDirectory(of: request.name) ?? ""
+    case .doubtCopy: PersistentCopies(self).doubt(request.name)
     case .find, .look: break
     }
-    return try PathReader.exists(path) ? path : ""
+    // A link to a disk that is not mounted leads to no data.
+    return try PathReader.status(of: path, followingLinks: true) != nil ? path : ""
   }
 
   private func deletedDirectory(of volume: String) throws -> String? {

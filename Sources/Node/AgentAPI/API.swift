@@ -202,6 +202,12 @@ package enum API {
   package static let volumeStake = Get<String>(.GET, "/v1/volumes/stake", .local)
   package static let changeVolumes = Route<VolumeChange, ProgressLine>(
     .POST, "/v1/volumes/change", .local)
+  /// Waits until the claims of some volumes are bound, and their pods are scheduled.
+  package static let awaitVolumes = Route<[String], ProgressLine>(
+    .POST, "/v1/volumes/arrival", .local)
+  /// Whether some volumes have had no writes since their backups.
+  package static let areVolumesUnchanged = Route<VolumeComparison, Bool>(
+    .POST, "/v1/volumes/unchanged", .peer, on: .cluster)
   package static let backUp = Route<RoundRequest, ProgressLine>(.POST, "/v1/backup/round", .local)
   /// Starts a job unless it has begun, and waits some seconds. The answer is nil while it runs.
   package static let volumeJob = Route<JobRequest, VolumeJobResult?>(

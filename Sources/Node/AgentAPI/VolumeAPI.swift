@@ -6,8 +6,9 @@ package import Projections
 
 /// The leader's request about a volume. The answer is its directory; empty if there is none.
 package struct VolumeRequest: Codable, Equatable, Sendable {
-  /// `find` takes a directory out of the trash, and `look` leaves it there.
-  package enum Action: String, Codable, Sendable { case make, find, look, trash }
+  /// `find` takes a directory out of the trash, and `look` leaves it there. `doubtCopy` has the
+  /// next backup compare all of its local copy, and needs release 0.7.0.
+  package enum Action: String, Codable, Sendable { case make, find, look, trash, doubtCopy }
 
   package var action: Action
   package var name: String
@@ -15,6 +16,28 @@ package struct VolumeRequest: Codable, Equatable, Sendable {
   package init(_ action: Action, _ name: String) {
     self.action = action
     self.name = name
+  }
+}
+
+/// Asks whether some volumes still have what their backups of a round have.
+package struct VolumeComparison: Codable, Sendable {
+  package var volumes: [String]
+  package var round: UInt64
+
+  package init(of volumes: [String], with round: UInt64) {
+    self.volumes = volumes
+    self.round = round
+  }
+}
+
+/// Some bytes and inodes of a disk.
+package struct DiskAmount: Codable, Sendable {
+  package var bytes: Int64
+  package var inodes: Int64
+
+  package init(bytes: Int64 = 0, inodes: Int64 = 0) {
+    self.bytes = bytes
+    self.inodes = inodes
   }
 }
 
@@ -105,6 +128,11 @@ package struct VolumeInventory: Codable, Sendable {
   package var links: [String]?
   package var copies: [VolumeList.Copy]?
   package var trash: [VolumeList.Trashed] = []
+  /// Like `room` and `sizes`, in inodes. These and the next are nil before release 0.7.0.
+  package var roomInInodes: Int64?
+  package var inodes: [String: Int64]?
+  /// What it can take before its trash gives way.
+  package var roomBesideTrash: DiskAmount?
 
   package init(folder: String, room: Int64?) {
     self.folder = folder
@@ -127,6 +155,8 @@ package struct VolumeLocation: Codable, Sendable {
     /// Nil for a transfer without a group.
     package var group: UInt64?
     package var stage: TransferStage?
+    /// Whether it fails before its data causes evictions; nil before release 0.7.0.
+    package var keepsReserve: Bool?
   }
 
   /// The node that sends a volume.
@@ -143,6 +173,8 @@ package struct VolumeLocation: Codable, Sendable {
 
   /// Nil if it has never moved.
   package var node: String?
+  /// Whether it got other data there, so that an old directory may have later writes.
+  package var isReplaced: Bool?
   package var way: ActiveTransfer?
   /// Whether its claim turns its backups off; nil if that is not known.
   package var isOptedOut: Bool?
@@ -150,10 +182,12 @@ package struct VolumeLocation: Codable, Sendable {
   package init(of volume: String, in cluster: Cluster) {
     let state = cluster.setup.volumes
     node = state.placements[volume]?.value.node
+    isReplaced = state.placements[volume]?.value.isReplaced
     guard let transfer = state.transfers[volume] else { return }
     let receiver = cluster.node(transfer.value.to).flatMap { $0.isActive ? $0.record.key : nil }
     var way = ActiveTransfer(index: transfer.index, receiver: receiver?.description ?? "")
     way.original = transfer.value.original
+    way.keepsReserve = transfer.value.keepsReserve
     way.group = transfer.value.group?.id
     way.stage = way.group.flatMap(state.stage)
     switch transfer.value.origin {

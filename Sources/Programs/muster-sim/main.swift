@@ -47,6 +47,7 @@ let arguments = Arguments(words)
 let start = ContinuousClock.now
 var total = Statistics()
 var failures = 0
+var volumeCounts: [String: Int] = [:]
 var seed = arguments.first
 while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   if let budget = arguments.budget, seconds(since: start) > budget { break }
@@ -61,10 +62,13 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
     continue
   }
   if arguments.playsVolumes {
-    if let violation = VolumeWorld(seed: seed, duration: arguments.duration).violation {
-      failures += 1
-      print("seed \(seed): \(violation)")
+    let violations = [false, true].compactMap { hasDeaths -> String? in
+      let world = VolumeWorld(seed: seed, duration: arguments.duration, hasDeaths: hasDeaths)
+      volumeCounts.merge(world.counts.filter { !$0.key.hasPrefix("saved ") }, uniquingKeysWith: +)
+      return world.violation.map { "seed \(seed)\(hasDeaths ? ", with deaths" : ""): \($0)" }
     }
+    if !violations.isEmpty { failures += 1 }
+    for violation in violations { print(violation) }
     seed += 1
     continue
   }
@@ -92,6 +96,7 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   seed += 1
 }
 if arguments.playsFailover || arguments.playsVolumes {
+  for (name, count) in volumeCounts.sorted(by: <) { print("\(name): \(count)") }
   print("\(seed - arguments.first) seeds")
 } else if !arguments.digests {
   print(total.summary(wall: seconds(since: start)))

@@ -15,6 +15,9 @@ struct Events: AsyncParsableCommand {
       Works beside a running agent, on a stopped node's data directory and on an exported file. A \
       range is FROM..TO, FROM.. or ..TO; each end is \(Selector.forms).
 
+      The table leaves out the successful backups of claims with muster/backup-every. To see \
+      them, add --type backup.
+
       Examples:
 
         muster events --since 1h
@@ -84,6 +87,7 @@ struct Events: AsyncParsableCommand {
   private func show(_ reader: HistoryReader) async throws {
     let history = reader.history
     var filter = EventFilter(types: Set(type.joined()), node: node, actor: actor)
+    filter.hidesRoutine = format == .pretty && type.isEmpty
     if let range { (filter.from, filter.to) = try reader.indexes(range) }
     if since != nil || until != nil {
       let (low, high) = try reader.indexes(

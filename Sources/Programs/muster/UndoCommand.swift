@@ -104,6 +104,7 @@ struct UndoCommand: AsyncParsableCommand {
     guard try confirm(target, lines) else { return }
     try await carryOut(undo)
     let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
+    try await awaitVolumes(of: plan)
     Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
     try requireWhole(plan)
   }
@@ -128,6 +129,20 @@ struct UndoCommand: AsyncParsableCommand {
       API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: .seconds(600),
       lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
       interrupted: "an undo that has begun goes on; see: muster events --type undo")
+  }
+
+  /// Throws unless the claims that came back are bound, and the scheduler places their pods.
+  private func awaitVolumes(of plan: UndoPlan) async throws {
+    let hasClaims = plan.keys.contains { $0.parts.resource == "persistentvolumeclaims" }
+    guard hasClaims, !plan.volumes.isEmpty else { return }
+    do {
+      try await ProgressStream.follow(
+        API.awaitVolumes(plan.volumes.keys.sorted()), of: agent.client, timeout: .seconds(120),
+        lost: "the agent here ended", interrupted: "the wait for their pods was interrupted")
+    } catch {
+      throw Failure(
+        "the objects came back, but \(error). See: muster kubectl get pods,pvc -A", .incomplete)
+    }
   }
 
   private func requireWhole(_ plan: UndoPlan) throws {
@@ -173,6 +188,7 @@ struct UndoCommand: AsyncParsableCommand {
     guard try confirm(target, lines + claims.lines) else { return }
     if !claims.keys.isEmpty || !reason.isEmpty { try await carryOut(event(for: target, claims)) }
     try await replace(at: path, with: past, as: edit, kubectl)
+    try await awaitVolumes(of: claims)
     Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
     try requireWhole(claims)
   }

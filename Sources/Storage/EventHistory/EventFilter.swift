@@ -17,6 +17,8 @@ package struct EventFilter: Hashable, Sendable {
   /// The first and the last recorded time, both inclusive.
   package var since: Timestamp?
   package var until: Timestamp?
+  /// Whether it leaves out the successful backups of claims with an interval of their own.
+  package var hidesRoutine: Bool = false
   /// The only indexes that match; nil for all.
   var indexes: Set<UInt64>?
 
@@ -33,7 +35,7 @@ package struct EventFilter: Hashable, Sendable {
     self.until = until
   }
 
-  /// Whether every event in the range matches.
+  /// Whether every event in the range matches, apart from routine ones.
   var matchesAll: Bool {
     types.isEmpty && node == nil && actor == nil && since == nil && until == nil && indexes == nil
   }
@@ -42,6 +44,9 @@ package struct EventFilter: Hashable, Sendable {
   func matches(_ recorded: RecordedEvent, before: Cluster, after: Cluster) -> Bool {
     let envelope = recorded.envelope
     guard recorded.index >= from, recorded.index <= to else { return false }
+    if hidesRoutine, case .setup(.volume(let event)) = envelope.event, event.isRoutine {
+      return false
+    }
     if let indexes, !indexes.contains(recorded.index) { return false }
     if let since, envelope.time < since { return false }
     if let until, envelope.time > until { return false }

@@ -91,6 +91,9 @@ package struct IncidentStory: Sendable {
     if envelope.actor.contains("@") || envelope.event.joined != nil { return .person }
     if type == .backupEnded { return incident.isAboutBackups ? .muster : nil }
     let machines = incident.machines
+    if case .setup(.volume(.moving(let transfer))) = envelope.event {
+      return machines.contains(transfer.from) ? .muster : nil
+    }
     if clusterReactions.contains(type) {
       return machines.isEmpty && incident.losses.isEmpty ? nil : .muster
     }

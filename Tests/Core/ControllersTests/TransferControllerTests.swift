@@ -144,23 +144,57 @@ extension ControllerCase {
     #expect(bench.placement(of: "c")?.node == "n3" && bench.api[Pod.self, "shop/db"] == nil)
   }
 
-  @Test("After a move, only the scheduler's verdict says whether its pods can run")
+  @Test("A transfer is done once the same claim is bound, and the scheduler has placed its pods")
   func arrival() {
+    var claim = PersistentVolumeClaim(named: "c", in: "shop")
+    claim.spec.volumeName = "pvc-c"
+    var volume = PersistentVolume.made(for: claim, named: "pvc-c", on: "n3")
     var pod = Pod(named: "db", in: "shop")
     pod.spec.mount(claim: "c")
-    func arrival(_ pods: [Pod]) -> PodScheduling {
-      PodScheduling(of: ["shop/c"], among: pods, earlier: 1)
+    func arrival(_ pods: [Pod], earlier: Int = 1) -> VolumeArrival {
+      VolumeArrival(of: ["pvc-c"], among: [volume], ObjectList([claim]), pods, earlier: earlier)
     }
-    #expect(arrival([]) == .undecided && arrival([pod]) == .undecided)
+    #expect(arrival([], earlier: 0) == .undecided("Kubernetes has not bound shop/c"))
+    volume.status.phase = "Bound"
+    let waiting = VolumeArrival.undecided("no new pod has got a node")
+    #expect(arrival([]) == waiting && arrival([pod]) == waiting)
+    #expect(arrival([], earlier: 0) == .complete)
     pod.status.conditions = [
       ObjectCondition(type: "PodScheduled", status: "False", message: "full")
     ]
     pod.status.conditions[0].reason = "Unschedulable"
     var placed = pod
     placed.spec.nodeName = "n3"
-    #expect(arrival([pod, placed]) == .placed)
-    placed.metadata.deletionTimestamp = "now"
-    #expect(arrival([pod, placed]) == .refused(pod: "shop/db", reason: "full"))
+    #expect(arrival([pod, placed]) == .complete)
+    // The pod of a dead machine waits already when the restore begins.
+    #expect(arrival([pod], earlier: 0) == .refused(pod: "shop/db", reason: "full"))
+    claim.spec.volumeName = "pvc-empty"
+    guard case .claimLost = arrival([placed]) else {
+      Issue.record("a pod on another volume counts as arrived")
+      return
+    }
+  }
+
+  @Test("No transfer ends the pod that keeps a deleted claim", arguments: [true, false])
+  func deletedClaim(inGroup: Bool) async throws {
+    try bench.addUser("db", of: "c")
+    try bench.api.edit(PersistentVolumeClaim.self, "shop/c") {
+      $0.metadata.deletionTimestamp = "now"
+    }
+    let check = try TransferCheck(
+      claims: ["shop/c"], in: bench.host.cluster(),
+      volumes: bench.api.objects(PersistentVolume.all),
+      nodes: [], pods: [])
+    let claims = try bench.api.objects(PersistentVolumeClaim.all)
+    #expect(throws: TransferCheck.Obstacle.self) { try check.requireLasting(claims) }
+    try await bench.settle()
+    var transfer = VolumeTransfer(
+      volume: "pvc-c", claim: "shop/c", from: "n2", to: NodeID(2), origin: .backup(snapshot: "1"))
+    transfer.group = inGroup ? TransferGroup(id: 1, size: 1) : nil
+    try bench.host.record(.volume(.moving(transfer)))
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.problem.hasSuffix("was deleted") == true)
+    #expect(!bench.isEnding("db"))
   }
 
   @Test("A claim comes back as it was, but a trial does not look like a part of its application")

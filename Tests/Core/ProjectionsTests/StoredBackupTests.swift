@@ -136,6 +136,9 @@ import Testing
     let surplus = try #require(
       BackupRetention("2h,3d")?.surplus(among: ["a": all], at: hour(today))["a"])
     #expect(all.filter { !surplus.contains($0) }.map(\.id) == ["5", "24", "48", "71", "75"])
+    // Backups whose dump has failed push no whole dump out.
+    all[7].kind = .dumped
+    #expect(BackupRetention("2")?.surplus(among: ["a": all], at: hour(today))["a"]?.count == 71)
     for text in ["", "0", "7x", "5m", "1d,2d", "1001h", "d", "1d,"] {
       #expect(BackupRetention(text) == nil)
     }

@@ -2,6 +2,21 @@ import Basics
 import Membership
 
 extension Samples {
+  static let volumeEvents: [(String, SetupEvent)] = [
+    ("volume.moving", .volume(.moving(transfer(from: .node(NodeID(3)))))),
+    ("volume.moving_restore", .volume(.moving(transfer(from: .backup(snapshot: "9d8e5149"))))),
+    ("volume.moving_group", .volume(.moving(groupedTransfer))),
+    ("volume.advanced", .volume(.advanced(transferStep))),
+    ("backup.ended_checked", .volume(.backupEnded(checkedOutcome))),
+    ("volume.placed", .volume(.placed(placement))),
+    ("backup.begun", .volume(.backupBegun(roundStart))),
+    ("backup.ended", .volume(.backupEnded(roundOutcome))),
+    ("volume.moving_automatic", .volume(.moving(automaticTransfer))),
+    ("volume.placed_replaced", .volume(.placed(replacement))),
+    ("backup.begun_frequent", .volume(.backupBegun(frequentStart))),
+    ("backup.ended_frequent", .volume(.backupEnded(frequentOutcome))),
+  ]
+
   static func transfer(from origin: VolumeTransfer.Origin) -> VolumeTransfer {
     var transfer = VolumeTransfer(
       volume: "pvc-1", claim: "shop/data", from: "n3", to: n2, origin: origin)
@@ -31,6 +46,27 @@ extension Samples {
     outcome.saved[0].loss = "it ended"
     outcome.saved[0].lossTime = roundStart.regular
     outcome.saved[0].sharesDisk = true
+    return outcome
+  }()
+  static let automaticTransfer = {
+    var transfer = groupedTransfer
+    transfer.keepsReserve = true
+    transfer.outage = 6
+    return transfer
+  }()
+  static let replacement = {
+    var placement = Samples.placement
+    placement.isReplaced = true
+    return placement
+  }()
+  static let frequentStart = {
+    var start = roundStart
+    start.isFrequent = true
+    return start
+  }()
+  static let frequentOutcome = {
+    var outcome = roundOutcome
+    outcome.saved[0].isClaimSaved = true
     return outcome
   }()
   static let rehearsal = {

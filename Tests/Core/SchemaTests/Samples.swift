@@ -170,7 +170,7 @@ enum Samples {
       ("leader.elected_cause", .leaderElected(election)),
       ("trouble.began", .trouble(.began(trouble))),
       ("trouble.ended", .trouble(.ended(trouble, at: trouble.since + .seconds(40)))),
-    ] + setupEvents.map { ($0, .setup($1)) }
+    ] + (setupEvents + volumeEvents).map { ($0, .setup($1)) }
 
   static let election = LeaderElected(
     node: n2, cause: .leaderLost, lastContact: Timestamp(milliseconds: 1_759_999_998_000))
@@ -219,14 +219,6 @@ enum Samples {
     ("node.down", .failover(.down(n2, since: Timestamp(milliseconds: 1_792_811_511_000)))),
     ("node.fenced", .failover(.fenced(n2, outage: 11))), ("node.up", .failover(.up(n2, fence: 12))),
     ("address.assigned", .failover(.addressAssigned(holder))),
-    ("volume.moving", .volume(.moving(transfer(from: .node(NodeID(3)))))),
-    ("volume.moving_restore", .volume(.moving(transfer(from: .backup(snapshot: "9d8e5149"))))),
-    ("volume.moving_group", .volume(.moving(groupedTransfer))),
-    ("volume.advanced", .volume(.advanced(transferStep))),
-    ("backup.ended_checked", .volume(.backupEnded(checkedOutcome))),
-    ("volume.placed", .volume(.placed(placement))),
-    ("backup.begun", .volume(.backupBegun(roundStart))),
-    ("backup.ended", .volume(.backupEnded(roundOutcome))),
     ("incident.notified", .notified(DeliveryRecord(.url, through: 58, open: [41, 63]))),
     ("undo.begun", .archive(.undoBegun(undo))),
     ("undo.ended", .archive(.undoEnded(after: 9, problem: "a port was given away"))),

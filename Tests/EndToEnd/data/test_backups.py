@@ -193,7 +193,7 @@ def test_lost_volume(cluster: Cluster) -> None:
     node.boot()
     bank.require(server, 100)
     wait_until("the old folder's end", lambda: not node.path(path).exists(), pause=1)
-    expect("the old folder is in the trash", server, "muster volume list", f"{path.rpartition('/')[2]}.", "moved")
+    expect("the old folder is in the trash", server, "muster volume list", f"{path.rpartition('/')[2]}.", "replaced")
     cluster.wait_until_whole(server)
 
 

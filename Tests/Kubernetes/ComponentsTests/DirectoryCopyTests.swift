@@ -40,10 +40,14 @@ import Testing
   /// Repeats passes until all entries are old enough to be remembered. On a file system like tmpfs,
   /// none ever is.
   private func settle() async throws {
-    let kind = try await shell("stat --file-system --format %T .")
-    let remembers = ["ext", "xfs", "btrfs"].contains(where: kind.hasPrefix)
+    let remembers = try await remembersEntries()
     while try send(isLast: false) > 8, remembers { try await Task.sleep(for: .milliseconds(200)) }
     try copy(isLast: false)
+  }
+
+  private func remembersEntries() async throws -> Bool {
+    let kind = try await shell("stat --file-system --format %T .")
+    return ["ext", "xfs", "btrfs"].contains(where: kind.hasPrefix)
   }
 
   private func expectEqual(_ context: String) async throws {
@@ -135,6 +139,29 @@ import Testing
       _ = try pass.run()
     }
     #expect(try await shell("sort -u ../near/*") == "right\n")
+  }
+
+  @Test("A comparison and a stamp each notice every kind of change", .timeLimit(.minutes(20)))
+  func noticesChanges() async throws {
+    var comparison = DirectoryCopy(
+      from: base + "/from", to: base + "/near", memory: base + "/memory")
+    comparison.onlyCompares = true
+    try await shell("mkdir a; echo 1 >a/b")
+    for change in [
+      "touch -r a/b ../time; echo 2 >a/b; touch -r ../time a/b", "mv a/b a/c", "chmod 600 a/c",
+      "rm a/c",
+    ] {
+      try await settle()
+      try copy()
+      if try await remembersEntries() {
+        #expect(try comparison.run()?.isUnchanged == true, "before: \(change)")
+      }
+      let stamp = try DirectoryStamp.of(base + "/from")
+      #expect(try DirectoryStamp.of(base + "/from") == stamp)
+      try await shell(change)
+      #expect(try comparison.run()?.isUnchanged == false, "\(change)")
+      #expect(try DirectoryStamp.of(base + "/from") != stamp, "\(change)")
+    }
   }
 
   @Test("No stream writes outside the copy, and one that is cut off is refused")

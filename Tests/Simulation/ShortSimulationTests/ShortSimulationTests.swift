@@ -29,7 +29,7 @@ import Testing
 
   @Test("A pod always finds its data", arguments: UInt64(11)...12)
   func volumes(seed: UInt64) {
-    let world = VolumeWorld(seed: seed, duration: 3600 * second)
+    let world = VolumeWorld(seed: seed, duration: 3600 * second, hasDeaths: seed == 12)
     #expect(world.violation == nil, "replay: muster-sim --seed \(seed) --seconds 3600 --volumes")
   }
 }

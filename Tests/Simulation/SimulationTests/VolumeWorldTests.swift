@@ -19,6 +19,21 @@ import Testing
       ]))
   }
 
+  @Test("Applications come back after deaths, with no more loss than what-if said")
+  func deaths() {
+    var seen: Set<String> = []
+    for seed: UInt64 in 1...12 {
+      let world = VolumeWorld(seed: seed, duration: 7200 * second, hasDeaths: true)
+      #expect(world.violation == nil, "muster-sim --volumes --seed \(seed) --seconds 7200")
+      seen.formUnion(world.counts.keys)
+    }
+    #expect(
+      seen.isSuperset(of: [
+        "restored by itself", "held a restore back", "cut off", "found unchanged",
+        "returned while copying", "returned while stopping", "returned while installing",
+      ]))
+  }
+
   @Test("The seeds that have failed once pass", arguments: [940_078, 940_174, 950_185] as [UInt64])
   func knownSeed(_ seed: UInt64) {
     #expect(VolumeWorld(seed: seed, duration: 900 * second).violation == nil)
@@ -29,6 +44,9 @@ import Testing
     // Few seeds make a claim just while the cluster's backup fails.
     let seeds: ClosedRange<UInt64> = bug == .clusterBackupIsTrusted ? 12...40 : 1...20
     #expect(
-      seeds.contains { VolumeWorld(seed: $0, duration: 7200 * second, bug: bug).violation != nil })
+      seeds.contains { seed in
+        VolumeWorld(seed: seed, duration: 7200 * second, hasDeaths: bug.needsDeaths, bug: bug)
+          .violation != nil
+      })
   }
 }

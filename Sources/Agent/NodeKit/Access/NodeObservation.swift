@@ -3,7 +3,7 @@ package import Basics
 import ControllerKit
 package import ControllerLoop
 import KubernetesClient
-import KubernetesObjects
+package import KubernetesObjects
 package import Membership
 import NodeControllers
 package import Projections
@@ -40,6 +40,11 @@ package struct NodeObservation: Sendable {
   package func volumes(in cluster: Cluster, at now: Timestamp) -> VolumeList? {
     controllers.cache.lastKnown.volumeList(in: cluster, at: now)
   }
+
+  /// All objects as they were last known.
+  package var lastKnownObjects: CachedObjects { controllers.cache.lastKnown }
+  /// The objects whose watches work now.
+  package var currentObjects: CachedObjects { controllers.cache.current }
 
   /// Returns whether Kubernetes is known to show a volume on a node.
   package func hasSettled(_ volume: String, on node: String) -> Bool {

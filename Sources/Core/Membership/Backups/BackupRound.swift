@@ -14,6 +14,8 @@ package struct RoundStart: Hashable, Sendable {
   package var regular: Timestamp
   /// The nodes that try again; nil if the round is for all.
   package var retried: [String]?
+  /// Whether it is only for claims with an interval of their own.
+  package var isFrequent: Bool = false
 
   package init(after: UInt64, regular: Timestamp, retried: [String]? = nil) {
     self.after = after
@@ -55,6 +57,8 @@ package struct SavedData: Hashable, Sendable {
   package var lossTime: Timestamp?
   /// Whether the target is on the same disk as the original.
   package var sharesDisk: Bool = false
+  /// Whether an earlier backup of the cluster has its claim, so that no new one has to follow.
+  package var isClaimSaved: Bool = false
 
   package init(_ name: String, at time: Timestamp, _ kind: Kind = .consistent, reason: String = "")
   {

@@ -5,6 +5,9 @@ package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
   package static let forms: String =
     "like s3:https://HOST/BUCKET, sftp:USER@HOST:/FOLDER or /FOLDER"
 
+  /// What the time between two backups may be.
+  package static let intervals: ClosedRange<Duration> = .seconds(60) ... .seconds(30 * 86_400)
+
   /// As restic takes it, without a slash at the end.
   package let description: String
 
@@ -57,7 +60,7 @@ extension SettingType<BackupTarget?> {
 extension SettingType<Duration> {
   static var backupInterval: Self {
     let summary = "a duration of 1m to 30d"
-    let allowed = Duration.seconds(60)...Duration.seconds(30 * 86_400)
+    let allowed = BackupTarget.intervals
     let syntax = SettingSyntax(summary: summary) { key, value in
       let isValid = TypedValue.duration(value).map(allowed.contains) == true
       return isValid ? nil : "\(key) is \(summary), not \(quoted(value))"

@@ -161,10 +161,7 @@ extension KubernetesSetup {
         return context.accepted(.setup(.rangeAssigned(range)))
       }
       return cluster.already(old.index)
-    case .volume(let event):
-      if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
-        throw .requestInvalid(why)
-      }
+    case .volume(let event): try requirePossible(event, in: cluster)
     case .rolloutAdvanced, .userRevoked, .archive, .notified: break
     }
     if let why = contradiction(event) { throw .setupRefused(why) }

@@ -29,6 +29,10 @@ package struct VolumeTransfer: Hashable, Sendable {
   package var group: TransferGroup?
   /// The volume whose backup it gets; nil for its own.
   package var original: String?
+  /// Whether it fails before its data fills the disk so far that pods are evicted.
+  package var keepsReserve: Bool = false
+  /// The index of the outage because of which muster restores by itself; nil for a command.
+  package var outage: UInt64?
 
   package init(volume: String, claim: String, from: String, to: NodeID, origin: Origin) {
     self.volume = volume
@@ -51,6 +55,8 @@ package struct VolumePlacement: Hashable, Sendable {
   package var formerNodes: [String]
   /// Why the transfer has not happened; empty if it has.
   package var problem: String
+  /// Whether the volume has other data than before, as after a restore.
+  package var isReplaced: Bool = false
 
   package init(volume: String, node: String, after: UInt64, formerNodes: [String], problem: String)
   {
@@ -110,6 +116,17 @@ package enum VolumeEvent: Hashable, Sendable {
         outcome.unfinished[name]?.problem = Envelope.redactedText
       }
       return .backupEnded(outcome)
+    }
+  }
+
+  /// Whether it only tells of a successful backup of claims with an interval of their own.
+  package var isRoutine: Bool {
+    switch self {
+    case .backupBegun(let start): start.isFrequent
+    case .backupEnded(let outcome):
+      !outcome.saved.isEmpty
+        && outcome.saved.allSatisfy { $0.isClaimSaved && $0.kind == .consistent && $0.loss.isEmpty }
+    case .moving, .advanced, .placed: false
     }
   }
 
@@ -187,6 +204,32 @@ package struct VolumeState: Hashable, Sendable {
         saved[data.name] = .init(data, at: index)
         deleted[data.name] = nil
       }
+    }
+  }
+}
+
+extension KubernetesSetup {
+  /// Returns whether muster began a restore by itself, and the volume's machine has been up since.
+  /// That machine has the later writes, so the restore must not take effect.
+  package func isOvertaken(_ transfer: VolumeTransfer) -> Bool {
+    guard let index = transfer.outage else { return false }
+    return !failover.outages.values.contains { $0.index == index }
+  }
+
+  /// Throws unless a new event may be appended.
+  package func requirePossible(_ event: VolumeEvent, in cluster: Cluster) throws(Refusal) {
+    if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
+      throw .requestInvalid(why)
+    }
+    let transfers: [VolumeTransfer] =
+      switch event {
+      case .moving(let transfer): [transfer]
+      case .advanced(let step) where step.to != .failed:
+        volumes.transfers.values.map(\.value).filter { $0.group?.id == step.group }
+      case .advanced, .placed, .backupBegun, .backupEnded: []
+      }
+    if let overtaken = transfers.first(where: isOvertaken) {
+      throw .setupRefused("\(overtaken.from) has come back meanwhile")
     }
   }
 }

@@ -33,16 +33,21 @@ struct OutageHandler: Sendable {
   }
 
   mutating func plan(_ outage: Outage, _ pass: inout ControllerPass) {
+    let restores = pass.situation.objects.automaticRestores(
+      in: pass.cluster, at: pass.situation.wallTime
+    ).filter { $0.member.id == member.id }
     if let fence = outage.fence {
       planFenced(fence, &pass)
     } else {
-      planDown(outage, &pass)
+      planDown(outage, restores, &pass)
     }
-    warnOfVolumes(&pass)
+    warnOfVolumes(restores, &pass)
   }
 
   /// A machine that may still run.
-  private mutating func planDown(_ outage: Outage, _ pass: inout ControllerPass) {
+  private mutating func planDown(
+    _ outage: Outage, _ restores: [AutomaticRestore], _ pass: inout ControllerPass
+  ) {
     let isAlive = pass.situation.signs.isAlive(member.id, at: pass.now)
     if isAlive { recordReturn(fence: 0, &pass) }
     guard pass.cluster.setup.failsOver, let pods = pass.list(Pod.on(node: member.name)) else {
@@ -51,7 +56,7 @@ struct OutageHandler: Sendable {
     let diverts = !isAlive && !OutageWatch.mayBeAway(member.id, in: pass.cluster)
     let replaces = diverts && pass.hasPassed(graceEnd)
     let byRule = Self.byRule(pods, &pass)
-    askForFence(outage, byRule[.waitsForFence] ?? [], runsHook: replaces, &pass)
+    askForFence(outage, byRule[.waitsForFence] ?? [], restores, mayRunHook: replaces, &pass)
     guard diverts, let nodes = pass.list(Node.all) else { return }
     // The taint comes first if it can, or the new pods might be given the same node.
     var awaitsTaint = false
@@ -150,15 +155,20 @@ struct OutageHandler: Sendable {
 
   // MARK: What needs the operator
 
-  /// Names the pods that wait for a fence, and has the hook switch their machine off.
+  /// Names the pods and claims that wait for a fence, and has the hook switch their machine off.
   private func askForFence(
-    _ outage: Outage, _ waiting: [Pod], runsHook: Bool, _ pass: inout ControllerPass
+    _ outage: Outage, _ pods: [Pod], _ restores: [AutomaticRestore], mayRunHook: Bool,
+    _ pass: inout ControllerPass
   ) {
+    let claims = restores.filter { [.wait, .fence].contains($0.step) }.flatMap(\.claims)
+    var waiting: [String] = []
+    if !pods.isEmpty { waiting.append("\(shortList(pods.map(\.fullName))) cannot run elsewhere") }
+    if !claims.isEmpty { waiting.append("muster does not restore \(shortList(claims)) elsewhere") }
     guard !waiting.isEmpty else { return }
 
-    var text = shortList(waiting.map(\.fullName))
-    text += " cannot run elsewhere until \(member.name) is known to be off"
-    if runsHook {
+    var text = waiting.joined(separator: ", and ") + " until \(member.name) is known to be off"
+    // A machine that is only rebooting gets the time that its claims allow.
+    if mayRunHook, !pods.isEmpty || restores.contains(where: { $0.step == .fence }) {
       let errand = Errand.switchOff(member.id, outage: outage.index)
       switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
       case .switchedOff:
@@ -169,25 +179,36 @@ struct OutageHandler: Sendable {
       }
     }
     let command = "muster fence \(member.name)"
-    pass.alerts.append(
-      Alert(
-        ConditionID("fence", kind: Alert.failover), text: "\(text). If it is: \(command)",
-        fix: command))
+    pass.alerts.append(Alert(.fence, text: "\(text). If it is: \(command)", fix: command))
   }
 
-  private func warnOfVolumes(_ pass: inout ControllerPass) {
+  private func warnOfVolumes(_ restores: [AutomaticRestore], _ pass: inout ControllerPass) {
     guard let volumes = pass.list(PersistentVolume.allManaged),
       case let local = volumes.claims(on: member.name), !local.isEmpty
     else { return }
-    let text = "\(member.name) is down, and has the only copy of the data of \(shortList(local))"
-    var fix = "bring \(member.name) back"
-    let own = volumes.filter { $0.node == member.name && !$0.isReleased }
-    if Member.isGone(member.name, in: pass.cluster),
-      let command = own.commandToRestore(in: pass.cluster, claims: nil)
-    {
-      fix += "; if it is gone for good, go back to the backup: \(command)"
+    var text = "\(member.name) is down, and has the only copy of the data of \(shortList(local))"
+    var coming: Set<String> = []
+    for restore in restores {
+      if case .hold(let obstacle) = restore.step {
+        text += ". muster does not restore \(shortList(restore.claims)) by itself, since "
+        text += obstacle.reason
+      } else {
+        coming.formUnion(restore.claims)
+      }
     }
-    pass.alerts.append(
-      Alert(ConditionID("volume-reach", kind: Alert.failover), text: text, fix: fix))
+    let isOff = Member.isGone(member.name, in: pass.cluster)
+    let left = volumes.filter {
+      $0.node == member.name && !$0.isReleased && !coming.contains($0.claim)
+    }
+    var fix = "bring \(member.name) back"
+    if let command = left.commandToRestore(in: pass.cluster, claims: nil) {
+      let first = pass.cluster.setup.failsOver ? "fence" : "remove-node"
+      fix += "; if it is gone for good, "
+      fix += isOff ? "" : "run muster \(first) \(member.name), and "
+      fix += "go back to the backup: \(command)"
+    } else if isOff, !coming.isEmpty {
+      fix = "wait while muster restores \(shortList(coming.sorted())); see: muster volume list"
+    }
+    pass.alerts.append(Alert(.volumeReach, text: escapedForDisplay(text), fix: fix))
   }
 }

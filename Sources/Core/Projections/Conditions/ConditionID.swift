@@ -26,6 +26,12 @@ package struct ConditionID: Hashable, Sendable, ExpressibleByStringLiteral {
   package static let startProbe: ConditionID = "start-probe"
   package static let networkProbe: ConditionID = "network-probe"
   package static let memberProbe: ConditionID = "member-probe"
+  /// Pods or volumes wait until a machine is known to be off.
+  package static let fence: ConditionID = .init("fence", kind: Alert.failover)
+  /// The machine of a volume is down.
+  package static let volumeReach: ConditionID = .init("volume-reach", kind: Alert.failover)
+  /// The directory of a volume is lost.
+  package static let volumeData: ConditionID = "volume-data"
   /// Kubernetes's controllers are at work, and no pod waits for the cluster.
   package static let workloads: ConditionID = "workloads"
 }

@@ -48,7 +48,9 @@ extension Incident {
   package var fix: String {
     let open = (causes.map(diagnosed) + signs).filter { $0.end == nil }
     guard !open.isEmpty else { return "muster incidents \(id)" }
-    return open.map(\.trouble.fix).first { !$0.isEmpty && $0 != Envelope.redactedText }
+    // Applications wait for that command, while the machine may take days.
+    let fences = open.filter { $0.condition == ConditionID.fence.name }
+    return (fences + open).map(\.trouble.fix).first { !$0.isEmpty && $0 != Envelope.redactedText }
       ?? "muster status"
   }
 

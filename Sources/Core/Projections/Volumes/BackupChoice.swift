@@ -57,8 +57,9 @@ extension BackupRetention {
   /// A damaged backup stays for this long, in which the target may get its files back.
   private static let repairPeriod = Duration.seconds(7 * 86_400)
 
-  /// Returns the backups that the rule does not keep. The newest one stays in any case, and so does
-  /// the newest consistent one. That also holds for those which fit their companions'.
+  /// Returns the backups that the rule does not keep. The newest one stays in any case, and so do
+  /// the newest consistent one and the newest with a dump. That also holds for those which fit
+  /// their companions'.
   /// - Parameter all: one cluster's backups of the volumes that are saved together.
   package func surplus(among all: [String: [StoredBackup]], at now: Timestamp) -> [String:
     [StoredBackup]]
@@ -82,7 +83,8 @@ extension BackupRetention {
 
   /// Only periods with a backup count, so neither an outage nor a wrong clock empties a target.
   private func kept(of backups: [StoredBackup]) -> [StoredBackup] {
-    var kept = [backups.first, backups.first { $0.kind == .consistent }].compactMap(\.self)
+    var kept = Array(backups.prefix(1))
+    kept += [.consistent, .dumped].compactMap { kind in backups.first { $0.kind == kind } }
     for (hours, count) in counts {
       var periods: Set<Int64> = []
       let lasts = backups.filter { backup in

@@ -6,6 +6,10 @@ package struct BackupJobContext: Codable, Sendable {
   /// A repository's data has this many shares, and each day has one of them.
   package static let shareCount: Int = 28
 
+  /// With this many backups too many, they are deleted before the day is over. Each one slows the
+  /// check of the next.
+  package static let surplusLimit: Int = 30
+
   /// Nil under a leader of release 0.4.0.
   package var order: StoredBackup.Order?
   private var milliseconds: Int64

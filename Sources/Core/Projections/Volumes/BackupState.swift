@@ -41,13 +41,43 @@ extension KubernetesSetup {
     return saved.value.round == 0 ? saved.index : saved.value.round
   }
 
-  /// Whether a volume has a newer backup than the cluster. The cluster's backup may then lack that
-  /// volume's claim.
+  /// Whether the cluster's backup may lack the claim of a volume that has a backup.
   package var isClusterBackupBehind: Bool {
-    let backups = volumes.saved.keys.compactMap(newestBackup)
-    guard let own = newestBackup(of: SavedData.cluster) else { return !backups.isEmpty }
-    let round = savedRound(of: SavedData.cluster)
-    return backups.contains { (savedRound(of: $0.name), $0.time) > (round, own.time) }
+    volumes.saved.keys.contains { newestBackup(of: $0) != nil && !isClaimSaved(of: $0) }
+  }
+
+  /// Returns whether a backup of the cluster has followed one of a volume, and so has its claim.
+  package func isClaimSaved(of name: String) -> Bool {
+    guard let data = newestBackup(of: name), let own = newestBackup(of: SavedData.cluster) else {
+      return false
+    }
+    return data.isClaimSaved
+      || (savedRound(of: name), data.time) <= (savedRound(of: SavedData.cluster), own.time)
+  }
+
+  /// Returns the last backups of the volumes that earlier claims of a name may have had, the last
+  /// one first. Release 0.4.0 has noted the claim only at the target, so some name none.
+  package func earlierBackups(of claim: String, besides own: [String]) -> [SavedData] {
+    guard self[\.backupTarget] != nil else { return [] }
+    let others = (Array(volumes.saved.values) + volumes.deleted.values).filter {
+      !(own + [SavedData.cluster]).contains($0.value.name)
+    }.sorted { $0.index > $1.index }.map(\.value)
+    return others.filter { $0.claim == claim }
+      + others.filter { $0.claim.isEmpty && volumes.deleted[$0.name] != nil }
+  }
+
+  /// Returns whether the log knows of a backup that a restore of a claim would find.
+  package func hasBackup(of volume: String, claim: String) -> Bool {
+    newestBackup(of: volume) != nil
+      || earlierBackups(of: claim, besides: [volume]).contains {
+        $0.claim == claim && ($0.round > backupTargetIndex || hasInheritedTarget)
+      }
+  }
+
+  /// Returns whether a volume has got other data since its newest backup, as by a restore.
+  package func isReplacedSinceBackup(_ volume: String) -> Bool {
+    guard let placement = volumes.placements[volume] else { return false }
+    return placement.value.isReplaced && placement.index > savedRound(of: volume)
   }
 }
 

@@ -38,6 +38,8 @@ package struct StoredBackup: Equatable, Sendable {
   package var claim: String = ""
   /// The bytes that its directory took on the disk; nil if that is not known.
   package var size: Int64?
+  /// The number of its files and directories; nil if that is not known.
+  package var inodes: Int64?
   /// The volumes that were to be saved in the same moment, since they share a pod with it.
   package var companions: [String] = []
   /// The other volumes of its pods, which had no part in that backup.

@@ -52,6 +52,8 @@ package struct VolumeJobResult: Equatable, Sendable {
   package var saved: [SavedData]
   /// Why it has not done all; nil if it has.
   package var problem: String?
+  /// For how long it has paused pods.
+  package var pause: Duration = .zero
 
   package init(saved: [SavedData] = [], problem: String? = nil) {
     self.saved = saved
@@ -73,11 +75,13 @@ extension VolumeJobResult: Codable {
 
     var saved: [Row]
     var problem: String?
+    var pauseMilliseconds: Int64?
   }
 
   package init(from decoder: any Decoder) throws {
     let wire = try Wire(from: decoder)
     problem = wire.problem
+    pause = .milliseconds(min(max(0, wire.pauseMilliseconds ?? 0), 60_000))
     saved = wire.saved.map { row in
       var data = SavedData(
         row.name, at: Timestamp(milliseconds: row.milliseconds), row.kind, reason: row.reason)
@@ -94,6 +98,7 @@ extension VolumeJobResult: Codable {
         name: $0.name, milliseconds: $0.time.milliseconds, kind: $0.kind, reason: $0.reason,
         checked: $0.checked?.milliseconds, loss: $0.loss, sharesDisk: $0.sharesDisk)
     }
-    try Wire(saved: rows, problem: problem).encode(to: encoder)
+    try Wire(saved: rows, problem: problem, pauseMilliseconds: pause.wholeMilliseconds)
+      .encode(to: encoder)
   }
 }

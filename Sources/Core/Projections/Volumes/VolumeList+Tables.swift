@@ -17,6 +17,7 @@ extension VolumeList {
     var tables = [volumeTable ?? none]
     tables += volumes.compactMap { Self.table(ofBackups: $0, title: "BACKUP") }
     let others = [
+      annotationTable,
       Self.table(["CLAIM", "PROBLEM"], notSaved.map { [$0.claim, "not saved: \($0.reason)"] }),
       Self.table(
         ["UNUSED FOLDER", "NODE", "CLAIM"], strays.map { [$0.path, $0.node, $0.claim ?? "-"] }),
@@ -27,7 +28,7 @@ extension VolumeList {
     tables += others.compactMap(\.self)
     tables += deleted.compactMap { Self.table(ofBackups: $0, title: "BACKUP OF \($0.volume)") }
     tables += [copyTable, trashTable].compactMap(\.self)
-    if let clusterStake { tables.append("warning: \(clusterStake)\n") }
+    tables += [stretchedIntervals, clusterStake].compactMap(\.self).map { "warning: \($0)\n" }
     return tables.joined(separator: "\n")
   }
 
@@ -41,6 +42,20 @@ extension VolumeList {
       ]
     }
     return Self.table(["CLAIM", "NODE", "STATE", "SIZE", "BACKUP", "CHECKED", "VOLUME"], rows)
+  }
+
+  private var annotationTable: String? {
+    let rows = volumes.filter { $0.interval != nil || $0.restore != nil }.map { row -> [String] in
+      let restore = row.restore.map { restore in
+        restore.obstacle.map { "no: \($0)" }
+          ?? "after \(Age(.seconds(restore.afterSeconds))) and a fence, without the last "
+          + (row.backup?.span ?? "writes")
+      }
+      return [
+        row.claim, row.interval.map { "\(Age(.seconds($0.seconds)))" } ?? "-", restore ?? "no",
+      ]
+    }
+    return Self.table(["CLAIM", "BACKUP EVERY", "RESTORED BY ITSELF"], rows)
   }
 
   private var copyTable: String? {

@@ -19,6 +19,8 @@ package struct VolumeList: Codable, Sendable {
     package var sizeBytes: Int64?
     /// Why it is not to be relied on, like `damaged`.
     package var caveat: String?
+    /// The time since the volume was found to have no later writes; nil if it was not.
+    package var unchangedAgeSeconds: Int64?
 
     package init(at time: Timestamp, _ kind: SavedData.Kind, now: Timestamp) {
       self.time = time.rfc3339
@@ -38,14 +40,44 @@ package struct VolumeList: Codable, Sendable {
     }
 
     var age: String {
-      "\(Age(.seconds(ageSeconds))) ago\(kind.mark)" + (caveat.map { " (\($0))" } ?? "")
+      let unchanged = unchangedAgeSeconds.map { " (unchanged \(Age(.seconds($0))) ago)" } ?? ""
+      return "\(Age(.seconds(ageSeconds))) ago\(kind.mark)\(unchanged)"
+        + (caveat.map { " (\($0))" } ?? "")
     }
+
+    /// The seconds of writes that it may lack.
+    package var lossSeconds: Int64 { unchangedAgeSeconds ?? ageSeconds }
 
     /// The time of the writes that it lacks, like `40 minutes`.
     package var span: String {
       let units: [(String, Int64)] = [("day", 86_400), ("hour", 3600), ("minute", 60)]
-      let (unit, size) = units.first { ageSeconds >= 2 * $0.1 } ?? ("second", 1)
-      return counted(Int(ageSeconds / size), unit)
+      let (unit, size) = units.first { lossSeconds >= 2 * $0.1 } ?? ("second", 1)
+      return counted(Int(lossSeconds / size), unit)
+    }
+  }
+
+  /// The interval of a claim that has its own.
+  package struct Interval: Codable, Sendable {
+    package var askedSeconds: Int64
+    /// It is longer if backups or their pauses take too long.
+    package var seconds: Int64
+
+    package init(asked: Duration, actual: Duration) {
+      askedSeconds = asked.wholeSeconds
+      seconds = actual.wholeSeconds
+    }
+  }
+
+  /// What muster would do by itself if a volume's machine died now.
+  package struct Restore: Codable, Sendable {
+    /// For how long the machine has to be down.
+    package var afterSeconds: Int64
+    /// Why it would do nothing; nil if it would restore the volume.
+    package var obstacle: String?
+
+    package init(after delay: Duration, obstacle: String?) {
+      afterSeconds = delay.wholeSeconds
+      self.obstacle = obstacle
     }
   }
 
@@ -66,6 +98,9 @@ package struct VolumeList: Codable, Sendable {
     package var sharesDisk: Bool?
     /// All, the newest first; only if its claim was named.
     package var backups: [Backup]?
+    /// Nil unless the claim has the annotation for it.
+    package var interval: Interval?
+    package var restore: Restore?
 
     package init(claim: String, volume: String, node: String, state: State) {
       self.claim = claim
@@ -176,7 +211,7 @@ package struct VolumeList: Codable, Sendable {
       guard let backup = row.backup, backup.caveat == nil, row.sharesDisk != true else {
         return .max
       }
-      return backup.ageSeconds
+      return backup.lossSeconds
     }
     let rows = volumes.filter { $0.node == node && $0.state != .lost }.sorted { age($0) > age($1) }
     let all =
@@ -187,7 +222,20 @@ package struct VolumeList: Codable, Sendable {
     if all.count > losses.count {
       losses.append("writes to \(counted(all.count - losses.count, "more volume"))")
     }
-    return escapedForDisplay("losing \(node) loses \(joinedList(losses, "and"))")
+    let loss = "losing \(node) loses \(joinedList(losses, "and"))"
+    return escapedForDisplay(([loss] + Self.restores(of: rows)).joined(separator: "; "))
+  }
+
+  /// Says which of some volumes come back by themselves, and why the others that ask for it do not.
+  private static func restores(of rows: [Row]) -> [String] {
+    let byWords = Dictionary(grouping: rows.filter { $0.restore != nil }) { row in
+      row.restore?.obstacle.map { "by itself, since \($0)" }
+        ?? "by itself after \(Age(.seconds(row.restore?.afterSeconds ?? 0))) and a fence"
+    }
+    return byWords.sorted { $0.key < $1.key }.prefix(namedLimit).map { words, rows in
+      let verb = rows[0].restore?.obstacle == nil ? "restores" : "does not restore"
+      return "muster \(verb) \(shortList(rows.map(\.claim).sorted())) \(words)"
+    }
   }
 
   private static func loss(of row: Row) -> String {
@@ -203,8 +251,20 @@ package struct VolumeList: Codable, Sendable {
     var sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)
     let rest = nodes.count - sentences.count
     if rest > 0 { sentences.append("\(counted(rest, "more node")) in: muster volume list") }
-    if let clusterStake { sentences.append(clusterStake) }
-    return sentences
+    return sentences + [stretchedIntervals, clusterStake].compactMap(\.self)
+  }
+
+  /// Names the claims that get fewer backups than they ask for; nil if there are none.
+  var stretchedIntervals: String? {
+    let claims = volumes.compactMap { row -> String? in
+      guard let interval = row.interval, interval.seconds > interval.askedSeconds else {
+        return nil
+      }
+      return "\(row.claim) (every \(Age(.seconds(interval.seconds))))"
+    }
+    guard !claims.isEmpty else { return nil }
+    return escapedForDisplay(
+      "backups take too long for muster/backup-every, so it is stretched for \(shortList(claims))")
   }
 
   /// Names the claims whose data may be on any machine; nil if there are none.

@@ -1920,6 +1920,12 @@ nonisolated struct WireVolumeMoving: Sendable {
   /// The volume whose backup it gets, if that is another one.
   var original: String = String()
 
+  /// Whether the node gives up before the data fills its disk so far that pods are evicted.
+  var keepsReserve: Bool = false
+
+  /// The index of the NodeDown because of which muster restores by itself; 0 for a command.
+  var outage: UInt64 = 0
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1959,6 +1965,9 @@ nonisolated struct WireVolumePlaced: Sendable {
 
   var problem: String = String()
 
+  /// Whether the volume has other data than before, as after a restore.
+  var replaced: Bool = false
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
@@ -1978,6 +1987,9 @@ nonisolated struct WireBackupBegun: Sendable {
   var retry: Bool = false
 
   var retried: [String] = []
+
+  /// Whether it is only for claims with an interval of their own.
+  var frequent: Bool = false
 
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -2055,6 +2067,9 @@ nonisolated struct WireSavedData: Sendable {
   var lossTime: Int64 = 0
 
   var sharesDisk: Bool = false
+
+  /// Whether an earlier backup of the cluster has its claim, so that no new one has to follow.
+  var claimSaved: Bool = false
 
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -5370,7 +5385,7 @@ nonisolated extension WireAddressAssigned: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".VolumeMoving"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}claim\0\u{1}from\0\u{1}to\0\u{1}source\0\u{1}snapshot\0\u{1}path\0\u{3}reclaim_policy\0\u{1}group\0\u{3}group_size\0\u{1}original\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}claim\0\u{1}from\0\u{1}to\0\u{1}source\0\u{1}snapshot\0\u{1}path\0\u{3}reclaim_policy\0\u{1}group\0\u{3}group_size\0\u{1}original\0\u{3}keeps_reserve\0\u{1}outage\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5389,6 +5404,8 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 9: try { try decoder.decodeSingularFixed64Field(value: &self.group) }()
       case 10: try { try decoder.decodeSingularUInt32Field(value: &self.groupSize) }()
       case 11: try { try decoder.decodeSingularStringField(value: &self.original) }()
+      case 12: try { try decoder.decodeSingularBoolField(value: &self.keepsReserve) }()
+      case 13: try { try decoder.decodeSingularUInt64Field(value: &self.outage) }()
       default: break
       }
     }
@@ -5428,6 +5445,12 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.original.isEmpty {
       try visitor.visitSingularStringField(value: self.original, fieldNumber: 11)
     }
+    if self.keepsReserve != false {
+      try visitor.visitSingularBoolField(value: self.keepsReserve, fieldNumber: 12)
+    }
+    if self.outage != 0 {
+      try visitor.visitSingularUInt64Field(value: self.outage, fieldNumber: 13)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5443,6 +5466,8 @@ nonisolated extension WireVolumeMoving: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.group != rhs.group {return false}
     if lhs.groupSize != rhs.groupSize {return false}
     if lhs.original != rhs.original {return false}
+    if lhs.keepsReserve != rhs.keepsReserve {return false}
+    if lhs.outage != rhs.outage {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5495,7 +5520,7 @@ nonisolated extension WireVolumeAdvanced: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension WireVolumePlaced: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".VolumePlaced"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}node\0\u{1}after\0\u{3}former_nodes\0\u{1}problem\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volume\0\u{1}node\0\u{1}after\0\u{3}former_nodes\0\u{1}problem\0\u{1}replaced\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5508,6 +5533,7 @@ nonisolated extension WireVolumePlaced: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.after) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.formerNodes) }()
       case 5: try { try decoder.decodeSingularStringField(value: &self.problem) }()
+      case 6: try { try decoder.decodeSingularBoolField(value: &self.replaced) }()
       default: break
       }
     }
@@ -5529,6 +5555,9 @@ nonisolated extension WireVolumePlaced: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.problem.isEmpty {
       try visitor.visitSingularStringField(value: self.problem, fieldNumber: 5)
     }
+    if self.replaced != false {
+      try visitor.visitSingularBoolField(value: self.replaced, fieldNumber: 6)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5538,6 +5567,7 @@ nonisolated extension WireVolumePlaced: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.after != rhs.after {return false}
     if lhs.formerNodes != rhs.formerNodes {return false}
     if lhs.problem != rhs.problem {return false}
+    if lhs.replaced != rhs.replaced {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5545,7 +5575,7 @@ nonisolated extension WireVolumePlaced: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension WireBackupBegun: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".BackupBegun"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}after\0\u{1}regular\0\u{1}retry\0\u{1}retried\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}after\0\u{1}regular\0\u{1}retry\0\u{1}retried\0\u{1}frequent\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5557,6 +5587,7 @@ nonisolated extension WireBackupBegun: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 2: try { try decoder.decodeSingularInt64Field(value: &self.regular) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.retry) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.retried) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.frequent) }()
       default: break
       }
     }
@@ -5575,6 +5606,9 @@ nonisolated extension WireBackupBegun: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if !self.retried.isEmpty {
       try visitor.visitRepeatedStringField(value: self.retried, fieldNumber: 4)
     }
+    if self.frequent != false {
+      try visitor.visitSingularBoolField(value: self.frequent, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5583,6 +5617,7 @@ nonisolated extension WireBackupBegun: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.regular != rhs.regular {return false}
     if lhs.retry != rhs.retry {return false}
     if lhs.retried != rhs.retried {return false}
+    if lhs.frequent != rhs.frequent {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -5700,7 +5735,7 @@ nonisolated extension WireUnfinishedBackup: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".SavedData"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}time\0\u{1}kind\0\u{1}reason\0\u{1}claim\0\u{1}round\0\u{1}checked\0\u{1}loss\0\u{3}loss_time\0\u{3}shares_disk\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}time\0\u{1}kind\0\u{1}reason\0\u{1}claim\0\u{1}round\0\u{1}checked\0\u{1}loss\0\u{3}loss_time\0\u{3}shares_disk\0\u{3}claim_saved\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5718,6 +5753,7 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
       case 8: try { try decoder.decodeSingularStringField(value: &self.loss) }()
       case 9: try { try decoder.decodeSingularInt64Field(value: &self.lossTime) }()
       case 10: try { try decoder.decodeSingularBoolField(value: &self.sharesDisk) }()
+      case 11: try { try decoder.decodeSingularBoolField(value: &self.claimSaved) }()
       default: break
       }
     }
@@ -5754,6 +5790,9 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if self.sharesDisk != false {
       try visitor.visitSingularBoolField(value: self.sharesDisk, fieldNumber: 10)
     }
+    if self.claimSaved != false {
+      try visitor.visitSingularBoolField(value: self.claimSaved, fieldNumber: 11)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5768,6 +5807,7 @@ nonisolated extension WireSavedData: SwiftProtobuf.Message, SwiftProtobuf._Messa
     if lhs.loss != rhs.loss {return false}
     if lhs.lossTime != rhs.lossTime {return false}
     if lhs.sharesDisk != rhs.sharesDisk {return false}
+    if lhs.claimSaved != rhs.claimSaved {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

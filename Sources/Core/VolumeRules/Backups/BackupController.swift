@@ -11,6 +11,8 @@ struct BackupController: Controller {
   /// After this time, a job lets the next one of its node begin. It doubles with each job that runs
   /// there, so a small machine never has many at once.
   private static let turn = Duration.seconds(15)
+  /// How long the end of a backup with an interval of its own waits for the others of its round.
+  private static let frequentWait = Duration.seconds(5)
   /// The bytes that the texts of one outcome may take.
   private static let textLimit = 64 << 10
 
@@ -19,6 +21,7 @@ struct BackupController: Controller {
   private var jobs: [BackupJob] = []
   /// The last round whose jobs are made.
   private var plannedRound: UInt64 = 0
+  private var frequent = FrequentBackups()
 
   mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
@@ -33,19 +36,23 @@ struct BackupController: Controller {
       let claims = pass.list(PersistentVolumeClaim.all)
     else { return }
     pass.wake(at: pass.now + Self.lookInterval)
-    let dueBackups = DueBackups(volumes, claims, in: pass.cluster, at: now)
+    guard let leases = pass.list(BackupNotes.query) else { return }
+    let dueBackups = DueBackups(volumes, claims, BackupNotes(in: leases), in: pass.cluster, at: now)
     pass.alerts += dueBackups.alerts
     guard pass.situation.isLeading, updateJobs(dueBackups, &pass) else { return }
-    runVolumeJobs(&pass)
+    runVolumeJobs(dueBackups, &pass)
+    planFrequentBackups(dueBackups, &pass)
     let round = setup.volumes.openRound?.index
-    let waits = isWaiting(for: jobs.filter { $0.round == round && !$0.volumes.isEmpty }, &pass)
+    let mayWait = !holdsUpFrequentBackup(dueBackups, &pass)
+    let waits =
+      mayWait && isWaiting(for: jobs.filter { $0.round == round && !$0.volumes.isEmpty }, &pass)
     for place in jobs.indices where jobs[place].volumes.isEmpty && jobs[place].result == nil {
       if !waits || jobs[place].isRunning { jobs[place].ask(&pass) }
     }
     guard let round else { return beginRoundIfDue(dueBackups, &pass) }
-    if !waits, !isWaiting(for: jobs.filter { $0.round == round && $0.volumes.isEmpty }, &pass) {
-      record(outcome(of: round, dueBackups), &pass)
-    }
+    let ofCluster = jobs.filter { $0.round == round && $0.volumes.isEmpty }
+    guard !waits, !mayWait || !isWaiting(for: ofCluster, &pass) else { return }
+    record(outcome(of: round, dueBackups), &pass)
   }
 
   // MARK: Jobs
@@ -61,8 +68,8 @@ struct BackupController: Controller {
     let busy = Set(jobs.flatMap(\.names))
     var wanted = running
     if let open, open.index != plannedRound {
-      for name in dueBackups.names
-      where running[name] == nil && (open.value.retried == nil || dueBackups.isBehind(name)) {
+      for name in dueBackups.names where running[name] == nil {
+        guard open.value.retried == nil || isWanted(name, dueBackups) else { continue }
         wanted[name] = UnfinishedBackup(round: open.index, since: dueBackups.now)
       }
     }
@@ -78,6 +85,28 @@ struct BackupController: Controller {
     }
     plannedRound = open?.index ?? 0
     return true
+  }
+
+  /// Returns whether something is saved in a round that is not for all.
+  private func isWanted(_ name: String, _ dueBackups: DueBackups) -> Bool {
+    frequent.changed.contains(name) || dueBackups.isBehind(name)
+  }
+
+  private mutating func planFrequentBackups(_ dueBackups: DueBackups, _ pass: inout ControllerPass)
+  {
+    let schedule = dueBackups.schedule
+    for name in schedule.asked.keys {
+      guard let saved = schedule.savedTime(of: name) else { continue }
+      let left = saved + schedule.interval(of: name) - dueBackups.now
+      if left > .zero { pass.wake(at: pass.now + left) }
+    }
+    let due = dueBackups.dueByOwnInterval
+    let busy = Set(jobs.flatMap(\.names))
+    let all = due.isEmpty ? [] : groups(with: due, dueBackups, &pass) ?? []
+    let dueGroups = all.map { (member: $0, names: $1.map(\.name)) }.filter {
+      busy.isDisjoint(with: $0.names) && $0.names.contains(where: due.contains)
+    }
+    frequent.plan(dueGroups, dueBackups, &pass)
   }
 
   /// Returns the groups of the nodes that have some volumes, and an empty one for the cluster.
@@ -103,7 +132,7 @@ struct BackupController: Controller {
   }
 
   /// The jobs of a node take turns.
-  private mutating func runVolumeJobs(_ pass: inout ControllerPass) {
+  private mutating func runVolumeJobs(_ dueBackups: DueBackups, _ pass: inout ControllerPass) {
     var starts: [NodeID: [Instant]] = [:]
     for place in jobs.indices where !jobs[place].volumes.isEmpty && jobs[place].result == nil {
       let node = jobs[place].member.id
@@ -113,10 +142,20 @@ struct BackupController: Controller {
         continue
       }
       jobs[place].ask(&pass)
+      frequent.measure(jobs[place], dueBackups)
       if jobs[place].isRunning, let started = jobs[place].started {
         starts[node, default: []].append(started)
       }
     }
+  }
+
+  /// Returns whether a volume with an interval of its own waits for the round's end: to be saved,
+  /// or to have its backup recorded.
+  private func holdsUpFrequentBackup(_ dueBackups: DueBackups, _ pass: inout ControllerPass) -> Bool
+  {
+    let own = jobs.filter { $0.names.contains { dueBackups.schedule.asked[$0] != nil } }
+    guard let end = own.compactMap(\.ended).min() else { return !frequent.changed.isEmpty }
+    return pass.hasPassed(end + Self.frequentWait) || !frequent.changed.isEmpty
   }
 
   /// A round waits for jobs as long as one of them has begun or ended lately.
@@ -135,11 +174,12 @@ struct BackupController: Controller {
     guard !changes.contains(where: { $0.key == SettingKey.backupTarget }) else { return }
     var start = RoundStart(after: dueBackups.setup.volumes.roundIndex, regular: dueBackups.now)
     if let regular = dueBackups.regularTime {
-      let behind = dueBackups.names.filter(dueBackups.isBehind)
+      let behind = dueBackups.names.filter { isWanted($0, dueBackups) }
       guard jobs.contains(where: { $0.result != nil }) || canBegin(behind, dueBackups, &pass) else {
         return
       }
       start.regular = regular
+      start.isFrequent = !behind.isEmpty && !behind.contains(where: dueBackups.isBehind)
       start.retried = Set(behind.map(dueBackups.node)).subtracting([RoundOutcome.ofCluster])
         .sorted()
     }

@@ -42,7 +42,7 @@ struct BackupJob {
 
   /// Claims without any pod keep the group of their last backup. The files of a database that is
   /// scaled to zero still have to fit its log.
-  private static func groups(
+  static func groups(
     of claims: [PersistentVolumeClaim], _ pods: [Pod], _ setup: KubernetesSetup
   ) -> [[PersistentVolumeClaim]] {
     let used = Set(pods.flatMap(\.claims))
@@ -152,6 +152,8 @@ struct BackupJob {
     data.reason = VolumeEvent.recordable(data.reason)
     data.claim = volumes.first { $0.name == data.name }?.claim ?? ""
     data.round = round
+    data.isClaimSaved =
+      dueBackups.schedule.asked[data.name] != nil && dueBackups.setup.isClaimSaved(of: data.name)
     if data.loss.isEmpty {
       let earlier = dueBackups.recentLoss(of: data.name)
       data.loss = earlier?.loss ?? ""

@@ -36,11 +36,13 @@ extension DueBackups {
   }
 
   private var delays: [Alert] {
-    let limit = max(.seconds(600), setup[\.backupInterval] * 2)
-    return alerts { name in
+    alerts { name in
+      let interval = schedule.interval(of: name)
+      let least = schedule.asked[name] == nil ? Duration.seconds(600) : interval + .seconds(120)
+      let limit = max(least, interval * 2)
       let backup = unfinished[name]
       guard backup?.problem.isEmpty != false,
-        [setup.newestBackup(of: name)?.time, backup?.since].contains(where: {
+        [schedule.savedTime(of: name), backup?.since].contains(where: {
           age(of: $0 ?? now) > limit
         })
       else { return nil }

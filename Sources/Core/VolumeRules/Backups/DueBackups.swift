@@ -18,6 +18,7 @@ struct DueBackups {
   private static let longRetryPause = Duration.seconds(1800)
 
   let setup: KubernetesSetup
+  let schedule: VolumeSchedule
   let now: Timestamp
   private(set) var volumes: [String: Volume] = [:]
   private(set) var unfinished: [String: UnfinishedBackup] = [:]
@@ -27,10 +28,11 @@ struct DueBackups {
 
   init(
     _ all: ObjectList<PersistentVolume>, _ claims: ObjectList<PersistentVolumeClaim>,
-    in cluster: Cluster, at now: Timestamp
+    _ notes: BackupNotes, in cluster: Cluster, at now: Timestamp
   ) {
     let state = cluster.setup.volumes
     setup = cluster.setup
+    schedule = VolumeSchedule(for: claims, notes, cluster.setup)
     self.now = now
     failedReads = setup.failedReads
     gone = state.saved.keys.filter {
@@ -87,6 +89,11 @@ struct DueBackups {
       return !backup.isRunning && hasWaited
     }
     if failedReads[name] != nil { return true }
+    // Otherwise the next restore would bring back the data that this one has replaced. A trial's
+    // claim has no backup to supersede.
+    if setup.isReplacedSinceBackup(name), setup.hasBackup(of: name, claim: title(of: name)) {
+      return true
+    }
     guard let saved = setup.newestBackup(of: name) else { return false }
     let round = setup.savedRound(of: name)
     if round <= setup.lastForeignRound { return true }
@@ -97,6 +104,25 @@ struct DueBackups {
     // It was slow, or on its way, when the others had their turn.
     return age(of: saved.time) >= setup[\.backupInterval] + Self.retryPause
       && age(of: setup.lastRound?.time ?? now) >= Self.retryPause
+  }
+
+  /// The volumes whose own interval is over. One that has failed is tried again like any other.
+  var dueByOwnInterval: [String] {
+    schedule.asked.keys.sorted().filter { name in
+      guard let volume = volumes[name], !setup.isDown(volume.member), unfinished[name] == nil
+      else { return false }
+      return schedule.savedTime(of: name).map { age(of: $0) >= schedule.interval(of: name) } ?? true
+    }
+  }
+
+  /// Returns the round in which some volumes were saved as of one moment; nil if they were not.
+  func commonRound(of names: [String]) -> UInt64? {
+    let backups = names.compactMap(setup.newestBackup).filter { $0.kind == .consistent }
+    guard backups.count == names.count, Set(backups.map(\.time)).count == 1,
+      !names.contains(where: setup.isReplacedSinceBackup)
+    else { return nil }
+    let round = setup.savedRound(of: names[0])
+    return round > setup.lastForeignRound ? round : nil
   }
 
   /// A cluster that is restored from before a move would look for the volume on its old node.

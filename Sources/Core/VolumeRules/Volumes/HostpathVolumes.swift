@@ -4,19 +4,9 @@ import Basics
 import ControllerKit
 package import KubernetesObjects
 package import Membership
-import PlainText
 import Projections
 
 extension PersistentVolumeClaim {
-  /// With `off`, its volume gets no backups. With `live`, its pods are not paused for them.
-  static let backupAnnotation = "muster/backup"
-
-  /// Whether it turns the backups of its volume off.
-  package var isOptedOut: Bool {
-    metadata.annotations[Self.backupAnnotation].flatMap(TypedValue.truth) == false
-  }
-  var mayPause: Bool { metadata.annotations[Self.backupAnnotation] != "live" }
-
   /// The name of the volume that muster makes for it.
   var plannedVolume: String { "pvc-\(metadata.uid)" }
 
@@ -140,7 +130,7 @@ extension [PersistentVolume] {
         isRestored && cluster.setup[\.backupTarget] != nil
         && claims?[volume.claim]?.isOptedOut != true
         && volume.metadata.creationTimestamp < cluster.formed.rfc3339
-      return mayBeSaved || cluster.setup.newestBackup(of: volume.fullName) != nil
+      return mayBeSaved || cluster.setup.hasBackup(of: volume.fullName, claim: volume.claim)
     }
     guard !saved.isEmpty else { return nil }
     return "muster volume restore " + saved.map(\.claim).sorted().joined(separator: " ")

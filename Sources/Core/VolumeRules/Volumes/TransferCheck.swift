@@ -8,6 +8,11 @@ package struct TransferCheck: Sendable {
   /// Why nothing is done, with the next step.
   package struct Obstacle: Error, Equatable, CustomStringConvertible {
     package let description: String
+
+    /// The first sentence, without the next step.
+    var reason: String {
+      String(description[..<(description.firstRange(of: ". ")?.lowerBound ?? description.endIndex)])
+    }
   }
 
   package let cluster: Cluster
@@ -46,6 +51,22 @@ package struct TransferCheck: Sendable {
   /// The ending pods whose Job takes their deletion for a failure.
   package var endingPodsOfJobs: [String] {
     ending(on: nil).filter { $0.metadata.isOwned(by: "Job") }.map(\.fullName)
+  }
+
+  /// How many of the ending pods get a successor for certain. That of a Job may have been the last.
+  package var returningPodCount: Int {
+    ending(on: nil).count { $0.hasController && !$0.metadata.isOwned(by: "Job") }
+  }
+
+  /// Throws if one of its claims is deleted. Only a pod keeps such a claim, and a transfer would
+  /// end that pod.
+  package func requireLasting(_ claims: [PersistentVolumeClaim]) throws(Obstacle) {
+    let own = volumes.map(\.claim)
+    guard let deleted = claims.first(where: { $0.metadata.isEnding && own.contains($0.fullName) })
+    else { return }
+    throw Obstacle(
+      description: "\(deleted.fullName) was deleted, and would go with its pods; "
+        + deleted.adviceToKeep(in: cluster))
   }
 
   /// The volumes that share pods, in groups.

@@ -106,6 +106,10 @@ struct TransferController: Controller {
     if let obstacle = groupProgress.obstacle(in: pass.cluster) {
       return groupProgress.fail(obstacle, &pass)
     }
+    // Such a claim would go with its pods, and its application would get an empty one.
+    if groupProgress.stage != .installing, let deleted = bound.first(where: \.1.metadata.isEnding) {
+      return groupProgress.fail("\(deleted.1.fullName) was deleted", &pass)
+    }
     if bound.count < group.size, groupProgress.stage != .installing {
       guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
       let isWhole = members.count == group.size
@@ -129,7 +133,8 @@ struct TransferController: Controller {
   ) {
     guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all)
     else { return }
-    guard let claim = claims[transfer.value.claim], claim.spec.volumeName == transfer.value.volume
+    guard let claim = claims[transfer.value.claim], claim.spec.volumeName == transfer.value.volume,
+      !claim.metadata.isEnding
     else { return end(transfer, because: "its claim was deleted", &pass) }
     guard let volume, volume.followsLabel else {
       return replace(volume, of: claim, for: transfer, &pass)

@@ -29,6 +29,9 @@ struct TransferGroupProgress {
 
   /// Returns why it cannot go on; nil if it can, or has to wait.
   func obstacle(in cluster: Cluster) -> String? {
+    if let overtaken = transfers.first(where: cluster.setup.isOvertaken) {
+      return "\(overtaken.from) has come back with the later writes"
+    }
     var nodes = transfers.map(\.to)
     for case .node(let source) in transfers.map(\.origin) where stage != .installing {
       nodes.append(source)
@@ -37,8 +40,7 @@ struct TransferGroupProgress {
       guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
         return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
       }
-      // A restore may have replaced directories by then. A move leaves those in use as they are.
-      let waits = stage == .installing && transfers.contains(where: \.isRestore)
+      let waits = stage == .installing && transfers.contains(where: \.mayReplaceData)
       if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
     }
     return nil

@@ -15,18 +15,13 @@ extension VolumeController {
       guard let pod = pods.first(where: { $0.uses(claim.fullName) && !$0.metadata.isEnding }) else {
         continue
       }
-      let way =
-        pass.cluster.setup[\.history] != nil
-        ? "muster undo pvc/\(claim.metadata.name) -n \(namespace)"
-        : "muster volume restore \(claim.fullName)"
-      let backup = pass.cluster.setup[\.history] != nil ? "" : "take a backup, "
       pass.alerts.append(
         Alert(
           "claim-deleted", of: claim.fullName,
           text:
             "\(claim.fullName) was deleted, and its data goes when the pod "
             + "\(pod.metadata.name) ends",
-          fix: "to keep it, \(backup)scale its application to zero, and then: \(way)"))
+          fix: claim.adviceToKeep(in: pass.cluster)))
     }
   }
 
@@ -47,7 +42,7 @@ extension VolumeController {
         ?? "give the data up: \(commandToGiveUp(first, &pass))"
       let fix = "\(wayBack(of: node, pass)) \(lastResort)"
       pass.alerts.append(
-        Alert("volume-data", of: node, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
+        Alert(.volumeData, of: node, text: escapedForDisplay(text), fix: escapedForDisplay(fix)))
     }
   }
 

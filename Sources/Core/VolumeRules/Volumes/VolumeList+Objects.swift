@@ -12,9 +12,11 @@ extension CachedObjects {
     guard let own = cluster.setup.hasHadAddOns ? self[PersistentVolume.allManaged] : ObjectList()
     else { return nil }
     let others = self[PersistentVolume.all]?.filter { !$0.metadata.isManaged } ?? []
-    return VolumeList(
+    var list = VolumeList(
       Array(own) + others, claims: self[PersistentVolumeClaim.all] ?? .init(),
       nodes: Array(self[Node.all] ?? .init()), cluster, at: now)
+    list.addAnnotations(from: self, in: cluster, at: now)
+    return list
   }
 }
 
@@ -46,6 +48,32 @@ extension VolumeList {
     }
     notSaved.sort { $0.claim < $1.claim }
     clusterStake = Self.clusterStake(in: cluster.setup, at: now)
+  }
+
+  /// Adds what the annotations of claims mean for their backups and restores.
+  package mutating func addAnnotations(
+    from objects: CachedObjects, in cluster: Cluster, at now: Timestamp
+  ) {
+    guard let claims = objects[PersistentVolumeClaim.all] else { return }
+    let notes = BackupNotes(in: objects[BackupNotes.query])
+    let schedule = VolumeSchedule(for: claims, notes, cluster.setup)
+    var restores: [String: Restore] = [:]
+    for restore in objects.automaticRestores(in: cluster, at: now) {
+      for volume in restore.volumes {
+        restores[volume.fullName] = Restore(
+          after: restore.delay, obstacle: restore.obstacle?.reason)
+      }
+    }
+    for (place, row) in volumes.enumerated() {
+      volumes[place].restore = restores[row.volume]
+      volumes[place].interval = schedule.asked[row.volume].map {
+        Interval(asked: $0, actual: schedule.interval(of: row.volume))
+      }
+      let unchanged = notes.unchangedTime(of: row.volume, in: cluster.setup)
+      volumes[place].backup?.unchangedAgeSeconds = unchanged.map {
+        (now - $0).magnitude.wholeSeconds
+      }
+    }
   }
 
   /// A restore takes the claims from the cluster's backup, and only their data from the others.

@@ -12,7 +12,7 @@ extension VolumeState {
   /// Returns whether a restore may have replaced some directories of a group, and not yet all.
   package func isHalfway(_ group: UInt64) -> Bool {
     stage(of: group) == .installing
-      && transfers.values.contains { $0.value.group?.id == group && $0.value.isRestore }
+      && transfers.values.contains { $0.value.group?.id == group && $0.value.mayReplaceData }
   }
 
   /// Returns the step that gives a group up; nil if its fate is decided.
@@ -41,9 +41,17 @@ extension VolumeState {
     ])
     var text = problem ?? ""
     if let original = transfer.value.original { text = VolumeTransfer.naming(original, in: text) }
-    return .placed(
-      VolumePlacement(
-        volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
-        problem: VolumeEvent.recordable(text)))
+    var placement = VolumePlacement(
+      volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
+      problem: VolumeEvent.recordable(text))
+    placement.isReplaced =
+      problem == nil && (transfer.value.isRestore || transfer.value.origin == .alreadyThere)
+    return .placed(placement)
   }
+}
+
+extension VolumeTransfer {
+  /// Whether it may replace the directory that is in use. A move does not, and neither does a
+  /// restore that muster began by itself, which goes to another node.
+  var mayReplaceData: Bool { isRestore && outage == nil }
 }

@@ -1,3 +1,4 @@
+import AgentAPI
 import Basics
 import Membership
 import NodeFiles
@@ -9,6 +10,16 @@ struct PausedCopy {
   /// Why there is no copy of one moment.
   struct Obstacle: Error {
     let reason: String
+  }
+
+  /// The copies after their last pass.
+  struct Outcome {
+    /// The moment that they show.
+    let moment: Instant
+    /// For how long pods were paused.
+    let pause: Duration
+    /// What each one has.
+    let totals: [DirectoryCopy.Total]
   }
 
   /// For this long after a pause in vain, there is another one only if it looks short.
@@ -29,11 +40,10 @@ struct PausedCopy {
   private var slowMark: String { "\(directories.dataDirectory.resticCache)/slow-\(volumes[0])" }
 
   /// - Parameter size: the bytes that the volumes take.
-  /// - Returns: the moment that the copies show, and what each copy has.
-  func take(size: Int64) async throws -> (moment: Instant, totals: [DirectoryCopy.Total]) {
+  func take(size: Int64) async throws -> Outcome {
     do {
       let passes = try await open(size: size)
-      let result: Result<(Instant, [DirectoryCopy.Total]), any Error>
+      let result: Result<Outcome, any Error>
       do { result = .success(try await run(passes)) } catch { result = .failure(error) }
       try await copies.close(volumes)
       return try result.get()
@@ -77,7 +87,7 @@ struct PausedCopy {
       .reduce(0, +)
   }
 
-  private func run(_ passes: [DirectoryCopy]) async throws -> (Instant, [DirectoryCopy.Total]) {
+  private func run(_ passes: [DirectoryCopy]) async throws -> Outcome {
     var doubted = doubtedShares
     for _ in 1...Self.attempts {
       let estimate = try await DirectoryCopy.catchUp {
@@ -94,7 +104,9 @@ struct PausedCopy {
       let pods = try await pause.users(of: volumes)
       let moment = MonotonicClock.now()
       let totals = try await runLast(passes, pausing: pods)
-      if try await pause.users(of: volumes).isSubset(of: pods) { return (moment, totals) }
+      let length = pods.isEmpty ? .zero : MonotonicClock.now() - moment
+      guard try await pause.users(of: volumes).isSubset(of: pods) else { continue }
+      return Outcome(moment: moment, pause: length, totals: totals)
     }
     throw Failure("a pod started during the copy")
   }

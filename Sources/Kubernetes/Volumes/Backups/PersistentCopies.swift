@@ -1,3 +1,4 @@
+import AgentAPI
 package import Basics
 import Membership
 import NodeFiles
@@ -6,6 +7,16 @@ import Platform
 /// The local copies from which volumes are saved. Each stays from one round to the next, so that a
 /// round costs only what has changed. They are only a cache, and give way when the disk fills.
 package struct PersistentCopies: Sendable {
+  /// What this process knows about a copy after its last pass.
+  private struct Seal {
+    /// With another one, something else has written to the copy.
+    let stamp: DirectoryStamp?
+    /// The round whose backup has exactly this copy; nil until restic has saved it.
+    var round: UInt64?
+    /// Whether the next pass compares all, although nothing seems to have changed.
+    var isDoubted = false
+  }
+
   /// How often a job looks at the disk while it uses copies.
   private static let lookInterval = Duration.seconds(1)
   /// A copy that no backup has used for this long is deleted.
@@ -14,7 +25,7 @@ package struct PersistentCopies: Sendable {
   private static let used = Shared<Set<String>>([])
   /// The copies whose manifest this process has written. After a power cut, a file may have new
   /// data and its old ctime, so no earlier manifest counts.
-  private static let trusted = Shared<Set<String>>([])
+  private static let seals = Shared<[String: Seal]>([:])
 
   let directories: VolumeDirectories
 
@@ -25,7 +36,8 @@ package struct PersistentCopies: Sendable {
 
   /// Returns the directory in which a volume's copy has the volume's name.
   func holder(of volume: String) -> String { "\(root)/\(volume)" }
-  /// Returns those of all copies.
+  private func path(of volume: String) -> String { "\(holder(of: volume))/\(volume)" }
+  /// Returns the holders of all copies.
   func holders() async throws -> [String] { try await LocalMachine.names(in: root).map(holder) }
   /// Exists only while all that it lists is durable in the copy.
   private func manifest(of volume: String) -> String { holder(of: volume) + "/memory" }
@@ -86,18 +98,21 @@ package struct PersistentCopies: Sendable {
   /// Returns the pass for a volume. `close` has to follow, or else the next round compares all
   /// files.
   func open(_ volume: String) async throws -> DirectoryCopy {
+    let isIntact = try await isIntact(volume)
+    let seal = Self.seals.withLock { $0.removeValue(forKey: holder(of: volume)) }
+    let isTrusted = isIntact && seal?.isDoubted == false
     try await LocalMachine.change(holder(of: volume)) {
       try dataDirectory.makeDirectory($0)
       try directories.closeToUsers()
       try dataDirectory.remove(draftManifest(of: volume))
-      if !Self.trusted.value.contains(holder(of: volume)) {
+      if !isTrusted {
         try dataDirectory.remove(manifest(of: volume))
       } else if try PathReader.exists(manifest(of: volume)) {
         try dataDirectory.move(manifest(of: volume), to: draftManifest(of: volume))
       }
     }
     return DirectoryCopy(
-      from: try directories.path(of: volume), to: "\(holder(of: volume))/\(volume)",
+      from: try directories.path(of: volume), to: path(of: volume),
       memory: draftManifest(of: volume))
   }
 
@@ -107,8 +122,50 @@ package struct PersistentCopies: Sendable {
       try await LocalMachine.change(draftManifest(of: volume)) {
         if try PathReader.exists($0) { try dataDirectory.move($0, to: manifest(of: volume)) }
       }
-      Self.trusted.withLock { _ = $0.insert(holder(of: volume)) }
+      let seal = Seal(stamp: try await stamp(of: volume))
+      Self.seals.withLock { $0[holder(of: volume)] = seal }
     }
+  }
+
+  // MARK: What a copy proves
+
+  private func stamp(of volume: String) async throws -> DirectoryStamp? {
+    try await LocalMachine.read(path(of: volume), within: VolumeDirectories.limit) {
+      try DirectoryStamp.of($0)
+    }
+  }
+
+  /// Returns whether a copy is as its last pass has left it.
+  func isIntact(_ volume: String) async throws -> Bool {
+    guard let seal = Self.seals.value[holder(of: volume)] else { return false }
+    return try await stamp(of: volume) == seal.stamp
+  }
+
+  /// Has the next pass compare all of a copy.
+  func doubt(_ volume: String) {
+    Self.seals.withLock { $0[holder(of: volume)]?.isDoubted = true }
+  }
+
+  /// Notes that the backups of a round have exactly these copies.
+  func noteSaved(_ volumes: [String], in round: UInt64?) {
+    Self.seals.withLock { seals in
+      for volume in volumes { seals[holder(of: volume)]?.round = round }
+    }
+  }
+
+  /// Returns whether some volumes are known to have had no writes since their backups of a round.
+  /// It reads no file's content, and pauses no pod.
+  package func areUnchanged(_ volumes: [String], since round: UInt64) async throws -> Bool {
+    guard take(volumes) else { return false }
+    defer { release(volumes) }
+    for volume in volumes {
+      guard Self.seals.value[holder(of: volume)]?.round == round else { return false }
+      var pass = DirectoryCopy(
+        from: try directories.path(of: volume), to: path(of: volume), memory: manifest(of: volume))
+      pass.onlyCompares = true
+      guard try await pass.runInChild(.bulk()).isUnchanged == true else { return false }
+    }
+    return true
   }
 
   // MARK: Giving way
@@ -119,15 +176,16 @@ package struct PersistentCopies: Sendable {
     try await directories.remove(holder(of: volume))
   }
 
-  /// Returns the bytes that would give way.
-  package func spareSize() async throws -> Int64 {
+  /// Returns the bytes or the inodes that would give way.
+  func spareSize(inInodes: Bool = false) async throws -> Int64 {
     let holders = try await holders().filter { !Self.used.value.contains($0) }
     guard !holders.isEmpty else { return 0 }
     // du also counts the blocks that a copy shares with its volume.
     let kind = try await LocalMachine.run(["stat", "--file-system", "--format=%T", "--", root])
-    if ["xfs\n", "btrfs\n"].contains(where: kind.hasSuffix) { return 0 }
-    return try await directories.sizes(of: holders, within: .seconds(300), needsAll: false).values
-      .reduce(0, +)
+    if !inInodes, ["xfs\n", "btrfs\n"].contains(where: kind.hasSuffix) { return 0 }
+    let sizes = try await directories.sizes(
+      of: holders, inInodes: inInodes, within: .seconds(300), needsAll: false)
+    return sizes.values.reduce(0, +)
   }
 
   /// Deletes other copies if that makes room for some bytes. A backup that is consistent is worth

@@ -89,7 +89,13 @@ package struct ResticRepository: Sendable {
     // Otherwise restic removes them from the files of a backup from another file system.
     words += ["--exclude-xattr", OpenDirectory.aliasPrefix + "*"]
     if let only { words += ["--include", "/" + only] }
-    try check(try await run(words + ["--", snapshot], limit: ProgramOptions.longest))
+    let output = try await run(words + ["--", snapshot], limit: ProgramOptions.longest)
+    // Only this machine's disk gives these, so they are no sign of damage at the target.
+    let refusals = ["no space left on device", "disk quota exceeded", "read-only file system"]
+    if output.code != 0, let refusal = refusals.first(where: output.errors.contains) {
+      throw Failure("its disk does not take the data: \(refusal)")
+    }
+    try check(output)
   }
 
   // MARK: Writing

@@ -7,6 +7,25 @@ import Projections
 
 /// A snapshot as restic lists it. Its host is the cluster, and its tags have the rest.
 struct ResticSnapshot: Decodable {
+  /// What restic has counted. Versions before 0.17 store none.
+  struct Summary: Decodable {
+    var files: Int64?
+    var newDirectories: Int64?
+    var changedDirectories: Int64?
+    var otherDirectories: Int64?
+
+    enum CodingKeys: String, CodingKey {
+      case files = "total_files_processed"
+      case newDirectories = "dirs_new"
+      case changedDirectories = "dirs_changed"
+      case otherDirectories = "dirs_unmodified"
+    }
+
+    var inodes: Int64 {
+      [files, newDirectories, changedDirectories, otherDirectories].compactMap(\.self).reduce(0, &+)
+    }
+  }
+
   /// Comes before the cluster's id in the host name of a draft.
   static let draftPrefix = "incomplete-"
 
@@ -14,6 +33,7 @@ struct ResticSnapshot: Decodable {
   var time: String
   var hostname: String?
   var tags: [String]?
+  var summary: Summary?
 
   static func tags(of backup: StoredBackup) throws -> [String] {
     var tags = [backup.kind.rawValue] + backup.companions.map { "with=\($0)" }
@@ -45,6 +65,7 @@ struct ResticSnapshot: Decodable {
     backup.kind = tags?.lazy.compactMap(SavedData.Kind.init).first ?? .live
     backup.claim = values(of: "claim").first ?? ""
     backup.size = values(of: "bytes").first.flatMap { Int64($0) }
+    backup.inodes = summary?.inodes
     backup.companions = values(of: "with")
     backup.bystanders = values(of: "beside")
     // With an unreadable shape, a restore says that the backup has none.

@@ -191,16 +191,25 @@ struct VerifiedBackup {
 
   /// The backups of other clusters stay, so a new cluster never pushes out those that are needed.
   private static func thinOut(_ group: [Self], hasFailed: Bool) async throws {
-    guard let first = group.first, first.context.isThinningDue, first.context.retention != nil,
+    guard let first = group.first, first.context.retention != nil,
       hasFailed || group.contains(where: { !$0.earlier.isEmpty })
     else { return }
     var all: [String: [StoredBackup]] = [:]
+    for member in group { all[member.name] = member.earlier }
+    let hasMany = first.surplus(among: all).values.contains {
+      $0.count >= BackupJobContext.surplusLimit
+    }
+    guard first.context.isThinningDue || hasMany else { return }
     for member in group { all[member.name] = try await member.repository.backups() }
-    let own = all.mapValues { $0.filter { $0.cluster == first.cluster || $0.damaged != nil } }
-    let surplus = first.context.surplus(among: own)
+    let surplus = first.surplus(among: all)
     for member in group {
       try await member.delete(surplus[member.name] ?? [], of: all[member.name] ?? [])
     }
+  }
+
+  private func surplus(among all: [String: [StoredBackup]]) -> [String: [StoredBackup]] {
+    context.surplus(
+      among: all.mapValues { $0.filter { $0.cluster == cluster || $0.damaged != nil } })
   }
 
   private func delete(_ surplus: [StoredBackup], of all: [StoredBackup]) async throws {

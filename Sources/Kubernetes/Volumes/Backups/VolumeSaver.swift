@@ -95,15 +95,18 @@ package struct VolumeSaver: Sendable {
       of: parts.map(\.path), within: VolumeDirectories.limit, needsAll: false)
     for place in parts.indices { parts[place].size = sizes[parts[place].path] }
     try await VerifiedBackup.thinning(parts.map(\.backup)) {
-      let saved = Shared<[SavedData]>([])
-      defer { result.saved += saved.value }
+      let saved = Shared(VolumeJobResult())
+      defer {
+        result.saved += saved.value.saved
+        result.pause += saved.value.pause
+      }
       do {
         try await copies.using(group.map(\.name)) { [parts] in
           try await saveCopies(parts, into: saved)
         }
       } catch let obstacle as PausedCopy.Obstacle {
         // All volumes are saved again, since they have to be of one moment.
-        let superseded = saved.withLock { exchange(&$0, with: []) }
+        let superseded = saved.withLock { exchange(&$0.saved, with: []) }
         try await saveLive(parts, because: obstacle.reason, after: superseded, into: &result)
       }
     }
@@ -148,7 +151,7 @@ package struct VolumeSaver: Sendable {
 
   // MARK: Consistent
 
-  private func saveCopies(_ parts: [Part], into saved: Shared<[SavedData]>) async throws {
+  private func saveCopies(_ parts: [Part], into saved: Shared<VolumeJobResult>) async throws {
     let names = parts.map(\.volume.name)
     if let live = parts.first(where: { !$0.volume.mayPause }) {
       try await tryAll(names, copies.remove)
@@ -158,26 +161,28 @@ package struct VolumeSaver: Sendable {
     let size = parts.compactMap(\.size).reduce(0, +)
     var copy = PausedCopy(volumes: names, copies: copies, pause: pause)
     for name in names { copy.doubtedShares[name] = context.dueShares(of: name) }
-    let (moment, totals) = try await copy.take(size: size)
+    let taken = try await copy.take(size: size)
+    saved.withLock { $0.pause = taken.pause }
     try await requireSameDirectories(parts)
-    let labels = try await labels(for: parts, at: time(at: moment))
+    let labels = try await labels(for: parts, at: time(at: taken.moment))
     for (place, name) in names.enumerated() {
       var content = VerifiedBackup.Content(paths: [name], directory: copies.holder(of: name))
       content.verify = { total in
-        if total != totals[place] {
+        guard total == taken.totals[place], try await copies.isIntact(name) else {
           throw Failure("its local copy was damaged, and is made anew", .damaged)
         }
       }
       do {
         var data = try await parts[place].backup.save(content, as: labels[place])
         data.sharesDisk = parts[place].sharesDisk
-        saved.withLock { [data] in $0.append(data) }
+        saved.withLock { [data] in $0.saved.append(data) }
       } catch let error as Failure where error.exitCode == .damaged {
         // The fault may lie in the copy.
         try await copies.remove(name)
         throw error
       }
     }
+    copies.noteSaved(names, in: context.order?.round)
   }
 
   // MARK: Live

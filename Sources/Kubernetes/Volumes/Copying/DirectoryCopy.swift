@@ -1,3 +1,4 @@
+import AgentAPI
 import Basics
 import FoundationEssentials
 import Glibc
@@ -10,6 +11,16 @@ package struct DirectoryCopy: Codable, Sendable {
   package struct Total: Codable, Equatable, Sendable {
     var files = 0
     var bytes: Int64 = 0
+    /// In place of the others, the answer of a pass that only compares.
+    var isUnchanged: Bool?
+  }
+
+  /// Ends a pass at the first change.
+  private final class ChangeFinder: DirectorySink {
+    struct Found: Error {}
+
+    func apply(_ change: DirectoryChange) throws { throw Found() }
+    func clone(_ file: Int32) -> Bool { false }
   }
 
   /// Stands for standard input or output in place of a directory.
@@ -32,9 +43,11 @@ package struct DirectoryCopy: Codable, Sendable {
   /// The shares of the entries that it compares although they seem unchanged, numbered from 1.
   var doubtedShares: [Int] = []
   /// What has to stay free on the disk.
-  var reserve = DiskBudget.Amount()
+  var reserve = DiskAmount()
   /// Whether it fails unless the copy shares the blocks of the original.
   var onlyClones = false
+  /// Whether it writes nothing, and only says whether anything has changed since the last pass.
+  var onlyCompares: Bool?
 
   var command: [String] {
     get throws {
@@ -78,6 +91,7 @@ package struct DirectoryCopy: Codable, Sendable {
       try ChangeStream(dup(input), isWritten: false).play(to: DirectoryWriter(self))
       return nil
     }
+    guard onlyCompares != true else { return Total(isUnchanged: try isUnchanged()) }
     let stream = to == Self.pipe ? try ChangeStream(dup(output), isWritten: true) : nil
     let reader = try DirectoryReader(
       to: stream ?? DirectoryWriter(self), known: takeManifest(), isLast: isLast)
@@ -96,15 +110,25 @@ package struct DirectoryCopy: Codable, Sendable {
     }
   }
 
-  private func takeManifest() throws -> CopyManifest {
+  private func isUnchanged() throws -> Bool {
+    let reader = DirectoryReader(to: ChangeFinder(), known: try manifest(), isLast: false)
+    do { try reader.read(from) } catch is ChangeFinder.Found { return false }
+    return !reader.hasDoubts
+  }
+
+  private func manifest() throws -> CopyManifest {
     guard try PathReader.exists(memory) else { return CopyManifest() }
     let file = open(memory, O_RDONLY | O_CLOEXEC)
     guard file >= 0 else { throw Failure.system("read", memory) }
     defer { close(file) }
     guard let bytes = FileSystem.read(file) else { throw Failure.system("read", memory) }
-    guard unlink(memory) == 0 else { throw Failure.system("remove", memory) }
+    return CopyManifest(Data(bytes))
+  }
+
+  private func takeManifest() throws -> CopyManifest {
+    var known = try manifest()
+    guard unlink(memory) == 0 || errno == ENOENT else { throw Failure.system("remove", memory) }
     guard try to == Self.pipe || PathReader.exists(to) else { return CopyManifest() }
-    var known = CopyManifest(Data(bytes))
     known.forget(shares: doubtedShares)
     return known
   }

@@ -71,6 +71,8 @@ final class DirectoryReader {
 
   /// What the copy has now.
   private(set) var remembered = CopyManifest()
+  /// Whether it has passed over an entry that may have changed.
+  private(set) var hasDoubts = false
   private(set) var total = DirectoryCopy.Total()
 
   init(to sink: any DirectorySink, known: CopyManifest, isLast: Bool) {
@@ -153,7 +155,10 @@ final class DirectoryReader {
   private func copyFile(_ entry: Entry) throws -> Bool {
     if known.fingerprints.contains(entry.fingerprint) { return keep(entry, as: entry.fingerprint) }
     let isTentative = known.fingerprints.contains(entry.tentative)
-    if isTentative, !isLast { return keep(entry, as: entry.tentative) }
+    if isTentative, !isLast {
+      hasDoubts = true
+      return keep(entry, as: entry.tentative)
+    }
     let file = openat(
       entry.directory.number, entry.name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
     guard file >= 0 else { return try skip(entry.path) }
@@ -195,6 +200,7 @@ final class DirectoryReader {
     else {
       throw Failure.system("read", entry: path)
     }
+    hasDoubts = true
     return false
   }
 

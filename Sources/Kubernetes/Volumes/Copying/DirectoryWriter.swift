@@ -1,3 +1,4 @@
+import AgentAPI
 import Basics
 import CLinux
 import Glibc

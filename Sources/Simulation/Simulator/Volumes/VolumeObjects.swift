@@ -7,6 +7,7 @@ struct VolumeObjects {
   private var volumes = ObjectList<PersistentVolume>()
   private var claims = ObjectList<PersistentVolumeClaim>()
   private var classes = ObjectList<StorageClass>()
+  private var leases = ObjectList<Lease>()
   private(set) var pods = ObjectList<Pod>()
   /// The resource version of each object.
   private var versions: [String: String] = [:]
@@ -16,7 +17,9 @@ struct VolumeObjects {
     var objects = CachedObjects()
     objects[Node.all] = nodes
     objects[PersistentVolume.allManaged] = volumes
+    objects[PersistentVolume.all] = volumes
     objects[PersistentVolumeClaim.all] = claims
+    objects[Lease.named("muster-backups", in: "kube-system")] = leases
     objects[StorageClass.named("hostpath")] = classes
     objects[ObjectQuery<Pod>(namespace: "shop")] = pods
     for name in nodes.names {
@@ -36,6 +39,7 @@ struct VolumeObjects {
     if let volume = object as? PersistentVolume { volumes[volume.fullName] = volume }
     if let claim = object as? PersistentVolumeClaim { claims[claim.fullName] = claim }
     if let storageClass = object as? StorageClass { classes[storageClass.fullName] = storageClass }
+    if let lease = object as? Lease { leases[lease.fullName] = lease }
     if let pod = object as? Pod { pods[pod.fullName] = pod }
   }
 
@@ -48,6 +52,15 @@ struct VolumeObjects {
     var object = write.object
     guard versions[object.fullName] ?? "" == object.metadata.resourceVersion else {
       return .outdated
+    }
+    if case .deleteByForce = write.verb, let pod = object as? Pod {
+      remove(pod)
+      return .done
+    }
+    if case .delete = write.verb, object is Lease {
+      leases[object.fullName] = nil
+      versions[object.fullName] = nil
+      return .done
     }
     if case .delete = write.verb { object.metadata.deletionTimestamp = "now" }
     store(object)
@@ -80,10 +93,17 @@ struct VolumeObjects {
     store(claim)
   }
 
+  mutating func annotateClaim(of name: String, with annotations: [String: String]) {
+    guard let volume = volumes[name], var claim = claims[volume.claim] else { return }
+    claim.metadata.annotations.merge(annotations) { $1 }
+    store(claim)
+  }
+
   /// Makes a pod, if a Node has the labels of all its volumes.
-  mutating func schedule(_ application: VolumeWorld.Application) {
+  mutating func schedule(_ application: VolumeWorld.Application, except fenced: [String] = []) {
     let own = application.volumes.compactMap { volumes[$0] }
-    guard let node = nodes.first(where: { node in own.allSatisfy { $0.isAvailable(on: node) } })
+    guard let node = nodes.first(where: { node in own.allSatisfy { $0.isAvailable(on: node) } }),
+      !fenced.contains(node.fullName)
     else { return }
     var pod = Pod(named: application.name, in: "shop")
     pod.metadata.uid = String(revision)

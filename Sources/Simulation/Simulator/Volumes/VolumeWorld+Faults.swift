@@ -13,12 +13,11 @@ extension VolumeWorld {
     else { return }
     switch dice.below(10 as Int) {
     case 0, 1: electLeader()
-    case 2: machine.jobs = []
+    case 2: machine.restartAgent()
     case 3 where machine !== machines[0]:
-      machine.jobs = []
-      machine.offUntil = now + Int64(dice.between(10, 120))
+      machine.switchOff(until: now + Int64(dice.between(10, 120)))
       append(.failover(.down(machine.id, since: wallTime)))
-    case 4, 5:
+    case 4 where !hasDeaths, 5 where !hasDeaths:
       clockError = dice.pick([0, 0, 900, -900, 86_400, -86_400, 400 * 86_400, -1_799_000_000]) ?? 0
       disturbRounds()
     case 6:
@@ -55,9 +54,7 @@ extension VolumeWorld {
       }
       return
     }
-    let home =
-      machines.first { $0.name == state.placements[application.volumes[0]]?.value.node }
-      ?? machines[1]
+    let home = home(of: application)
     let isRestore = other === home || dice.chance(percent: 30)
     let backups = isRestore ? chooseBackups(of: application) : []
     guard !isRestore || backups.count == application.volumes.count else { return }
@@ -76,7 +73,7 @@ extension VolumeWorld {
     }
   }
 
-  private func chooseBackups(of application: Application) -> [SimulatedSnapshot] {
+  func chooseBackups(of application: Application) -> [SimulatedSnapshot] {
     var all: [String: [StoredBackup]] = [:]
     for name in application.volumes {
       all[name] = target[name, default: []].map(\.backup).filter {

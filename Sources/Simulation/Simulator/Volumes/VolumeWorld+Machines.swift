@@ -22,16 +22,35 @@ final class VolumeMachine {
 
   let id: NodeID
   var offUntil: Int64?
+  /// Until then it runs, and no other machine reaches it.
+  var cutOffUntil: Int64?
+  /// The applications that go on writing meanwhile.
+  var strandedApplications: Set<String> = []
   /// Until then, its disk has room neither for a copy nor for another volume.
   var fullUntil: Int64 = 0
   /// The versions on its disk: by volumes, and of what arrives also by groups.
   var directories: [String: Int] = [:]
   var arriving: [UInt64: [String: Int]] = [:]
   var jobs: [RunningJob] = []
+  /// What the local copy of each volume has, and the round that has saved it.
+  var savedCopies: [String: (version: Int, round: UInt64)] = [:]
 
   init(_ id: NodeID) { self.id = id }
 
   var name: String { "n\(id.rawValue)" }
+  var isInContact: Bool { offUntil == nil && cutOffUntil == nil }
+
+  func restartAgent() {
+    jobs = []
+    savedCopies = [:]
+  }
+
+  func switchOff(until end: Int64) {
+    restartAgent()
+    offUntil = end
+    cutOffUntil = nil
+    strandedApplications = []
+  }
 }
 
 /// A backup, with the truth about it.
@@ -47,7 +66,7 @@ extension VolumeWorld {
   private typealias Step = (VolumeMachine.RunningJob) -> String?
 
   private func machine(_ id: NodeID) -> VolumeMachine? {
-    machines.first { $0.id == id && $0.offUntil == nil }
+    machines.first { $0.id == id && $0.isInContact }
   }
 
   /// Returns nil while a job runs.
@@ -55,6 +74,14 @@ extension VolumeWorld {
     if case .volume(.findDirectory(let volume, let id)) = errand, let machine = machine(id) {
       return .answered(
         machine.directories[volume] == nil ? .noDirectory : .directory(path: "/" + volume))
+    }
+    if case .volume(.compare(let volumes, let round, let id)) = errand, let machine = machine(id) {
+      let isUnchanged = volumes.allSatisfy { volume in
+        guard let copy = machine.savedCopies[volume], copy.round == round else { return false }
+        return copy.version == machine.directories[volume] || bug == .changesAreOverlooked
+      }
+      if isUnchanged { counts["found unchanged", default: 0] += 1 }
+      return .answered(.isUnchanged(isUnchanged))
     }
     guard case .volume(.volumeJob(let job, let id)) = errand, let machine = machine(id) else {
       return .failed(.other("it does not answer"))
@@ -72,9 +99,12 @@ extension VolumeWorld {
   }
 
   func work(on machine: VolumeMachine) {
-    if let end = machine.offUntil, end <= now {
+    if let end = machine.offUntil ?? machine.cutOffUntil, end <= now {
       machine.offUntil = nil
-      append(.failover(.up(machine.id, fence: 0)))
+      machine.cutOffUntil = nil
+      machine.strandedApplications = []
+      let fence = cluster.setup.failover.outages[machine.id]?.fence
+      append(.failover(.up(machine.id, fence: fence ?? 0)))
     }
     for work in machine.jobs where !work.steps.isEmpty && work.hangsUntil <= now {
       let step = work.steps.removeFirst()
@@ -156,7 +186,7 @@ extension VolumeWorld {
 
   private func save(_ names: [String], in round: UInt64, on machine: VolumeMachine) -> [Step] {
     let context = BackupJobContext(for: names, round: round, in: cluster, at: wallTime)
-    let isLive = machine.fullUntil > now || hasFaults && dice.chance(percent: 50)
+    let isLive = machine.fullUntil > now || hasFaults && dice.chance(percent: hasDeaths ? 5 : 50)
     let kind: SavedData.Kind = isLive ? .live : .consistent
     var group = bug == .companionsAreIgnored ? [] : names
     if bug == .optedOutHoldsBack, workload.application.volumes.contains(names[0]) {
@@ -175,6 +205,7 @@ extension VolumeWorld {
       return { [unowned self] work in
         guard let version = paused[name] else { return "its folder is missing" }
         let snapshot = SimulatedSnapshot(backup: backup, version: version, round: round)
+        machine.savedCopies[name] = isLive ? nil : (version, round)
         // A job goes on writing to the target with which it began.
         let isCurrent = targetIndex == cluster.setup.backupTargetIndex
         work.result.saved.append(

@@ -34,7 +34,7 @@ struct VolumeWorkload {
 }
 
 extension VolumeWorld {
-  private var home: VolumeMachine { machines[2] }
+  private var workloadHome: VolumeMachine { machines[2] }
 
   /// Does one thing that a user does.
   func live() {
@@ -63,7 +63,7 @@ extension VolumeWorld {
       action = "scaled"
       workload.isScaledDown = dice.chance(percent: 30)
       endChangingPod()
-    case 10, 11:
+    case 10 where !hasDeaths, 11 where !hasDeaths:
       action = "waited for days"
       workload.skippedTime += 86_400 * Int64(dice.between(1, 20))
     case 12:
@@ -88,8 +88,8 @@ extension VolumeWorld {
   private func addVolume(of claim: String?) -> String {
     workload.volumeCount += 1
     let volume = "pvc-a\(workload.volumeCount)"
-    kubernetes.addVolume(volume, of: claim, on: home.name)
-    home.directories[volume] = 0
+    kubernetes.addVolume(volume, of: claim, on: workloadHome.name)
+    workloadHome.directories[volume] = 0
     return volume
   }
 
@@ -102,8 +102,8 @@ extension VolumeWorld {
   func runChangingPod() {
     guard !workload.isScaledDown, !workload.application.volumes.isEmpty else { return }
     guard changingPod != nil else { return kubernetes.schedule(workload.application) }
-    for volume in workload.application.volumes where home.offUntil == nil {
-      home.directories[volume] = Int(now)
+    for volume in workload.application.volumes where workloadHome.offUntil == nil {
+      workloadHome.directories[volume] = Int(now)
     }
   }
 
@@ -130,7 +130,7 @@ extension VolumeWorld {
     kubernetes.toggleBackups(of: volume)
     workload.trials[volume] = original
     var transfer = VolumeTransfer(
-      volume: volume, claim: "shop/" + volume, from: home.name, to: home.id,
+      volume: volume, claim: "shop/" + volume, from: workloadHome.name, to: workloadHome.id,
       origin: .backup(snapshot: snapshot.backup.id))
     transfer.group = TransferGroup(id: dice.next(), size: 1)
     transfer.original = bug == .trialNamesNoRepository ? nil : original

@@ -17,6 +17,17 @@ package final class VolumeWorld {
   package enum Bug: CaseIterable, Sendable {
     case orderByClock, rehearsalCounts, claimsGoAlone, companionsAreIgnored, thinningIgnoresKind,
       noLastPass, optedOutHoldsBack, trialNamesNoRepository, clusterBackupIsTrusted
+    // These need a world with deaths.
+    case fenceLeavesPowerOn, restoresGoAlone, olderBackupWillDo, changesAreOverlooked,
+      returnIsIgnored
+
+    /// Whether it lies in the restores that muster begins by itself.
+    package var needsDeaths: Bool {
+      [
+        .fenceLeavesPowerOn, .restoresGoAlone, .olderBackupWillDo, .changesAreOverlooked,
+        .returnIsIgnored,
+      ].contains(self)
+    }
   }
 
   final class Application {
@@ -24,6 +35,9 @@ package final class VolumeWorld {
     var volumes: [String]
     /// What its next pod has to find.
     var version = 0
+    /// The times of the writes that its data has.
+    var writes: [Int] = []
+    var isIdle = false
 
     init(_ name: String, volumes: [String]) {
       self.name = name
@@ -36,6 +50,9 @@ package final class VolumeWorld {
   static let interval: Int64 = 300
 
   let bug: Bug?
+  /// Whether two applications ask for frequent backups and for restores, and their machines are cut
+  /// off and fenced. The leader's clock is right then.
+  let hasDeaths: Bool
   let applications = [
     Application("bad", volumes: ["pvc-0"]), Application("db", volumes: ["pvc-1", "pvc-2"]),
     Application("web", volumes: ["pvc-3"]),
@@ -49,6 +66,7 @@ package final class VolumeWorld {
   /// Whether the faults are over, and one dump command hangs for good.
   var isEnding = false
   var workload = VolumeWorkload()
+  var deaths = VolumeDeaths()
   var cluster = Cluster()
   var kubernetes = VolumeObjects()
   var target: [String: [SimulatedSnapshot]] = [:]
@@ -64,13 +82,15 @@ package final class VolumeWorld {
 
   /// Plays faults and commands for a time in nanoseconds. Then only one dump command goes on
   /// hanging.
-  package init(seed: UInt64, duration: UInt64, bug: Bug? = nil) {
+  package init(seed: UInt64, duration: UInt64, hasDeaths: Bool = false, bug: Bug? = nil) {
     self.bug = bug
+    self.hasDeaths = hasDeaths
     dice = SplitMix64(seed: seed, stream: 2)
     form()
     hasFaults = true
     while now < duration / second, violation == nil {
       injectFaults()
+      if hasDeaths { injectDeaths() }
       if dice.chance(percent: 5) { giveCommand() }
       if dice.chance(percent: 8) { live() }
       step()
@@ -79,7 +99,7 @@ package final class VolumeWorld {
     hasFaults = false
     isEnding = true
     clockError = 0
-    requireOwnFates()
+    if hasDeaths { requireReturnAfterDeath() } else { requireOwnFates() }
   }
 
   var instant: Instant { Instant.zero + .seconds(now) }
@@ -95,31 +115,37 @@ package final class VolumeWorld {
   }
 
   private func form() {
+    let release = hasDeaths ? "0.7.0" : "0.5.0"
     let members = machines.compactMap { machine -> Member? in
       guard let address = Address("10.0.0.\(machine.id.rawValue):25000") else { return nil }
       let isServer = machine === machines[0]
       let record = NodeRecord(
         id: machine.id, name: machine.name, role: isServer ? .controlPlane : .worker,
         endpoints: Endpoints(cluster: address), key: Digest(words: [1, 0, 0, machine.id.rawValue]),
-        failureDomain: "1", version: "0.5.0+\(isServer ? "kubernetes" : "kubelet").1.34.3")
+        failureDomain: "1", version: "\(release)+\(isServer ? "kubernetes" : "kubelet").1.34.3")
       return Member(record: record, joined: wallTime, joinIndex: 0, endpointIndex: 0)
     }
     var setup = KubernetesSetup()
     let settings = [
       AddOn.storage.rawValue: "on", "backup.every": "\(Self.interval)s",
-      "backup.keep": "2,2h,2mo",
+      "backup.keep": "2,2h,2mo", SettingKey.failover: "on",
     ]
     setup.since = 1
     setup.settings = settings.mapValues { .init($0, at: 0) }
     cluster = Cluster(
       id: ClusterID(7), incarnation: 1, formed: wallTime, nodes: members, setup: setup, lastIndex: 1
     )
-    for machine in machines { kubernetes.store(Node(named: machine.name)) }
+    for machine in machines {
+      var node = Node(named: machine.name)
+      node.status.conditions.setReady("True", reason: "", at: "")
+      kubernetes.store(node)
+    }
     for name in applications.flatMap(\.volumes) {
       kubernetes.addVolume(name, on: machines[1].name)
       machines[1].directories[name] = 0
     }
     for claim in workload.claims.keys.sorted() { makeVolume(for: claim) }
+    if hasDeaths { annotateClaims() }
     electLeader()
     // Backups are turned on once the applications run.
     run(for: 6 * Self.tick)
@@ -129,6 +155,11 @@ package final class VolumeWorld {
 
   @discardableResult
   func append(_ event: SetupEvent) -> Bool {
+    if case .volume(let event) = event,
+      (try? cluster.setup.requirePossible(event, in: cluster)) == nil
+    {
+      return false
+    }
     let index = cluster.lastIndex + 1
     let envelope = Envelope(
       time: max(wallTime, cluster.lastTime), command: CommandID(high: 1, low: index),
@@ -139,9 +170,12 @@ package final class VolumeWorld {
     if case .volume(.advanced(let step)) = event {
       counts["\(step.from) to \(step.to)", default: 0] += 1
       if step.to == .arrived, let (application, version) = restores[step.group] {
+        requireAcceptedLoss(of: application, at: version, in: step.group)
         application.version = version
+        application.writes.removeAll { $0 > version }
       }
     }
+    if case .failover(.down(let node, _)) = event { notePromises(for: node) }
     if case .volume(.moving(let transfer)) = event { suspendBackups(for: transfer) }
     if case .volume(.placed(let placement)) = event { endTrial(with: placement) }
     return true
@@ -160,6 +194,7 @@ package final class VolumeWorld {
     for machine in machines { work(on: machine) }
     for application in applications { runPod(of: application) }
     runChangingPod()
+    if hasDeaths { restoreAfterDeaths() }
     let situation = Situation(
       cluster: cluster, objects: kubernetes.cached, isLeading: true, signs: LastContacts(at: .zero),
       now: instant, wallTime: wallTime)
@@ -191,19 +226,36 @@ package final class VolumeWorld {
   // MARK: Applications
 
   private func runPod(of application: Application) {
+    let stranded = machines.first { $0.strandedApplications.contains(application.name) }
+    if let stranded { write(application, on: stranded) }
     guard let pod = kubernetes.pods["shop/" + application.name] else {
-      return kubernetes.schedule(application)
+      let fenced = machines.map(\.name).filter { Member.isGone($0, in: cluster) }
+      return kubernetes.schedule(application, except: fenced)
     }
-    guard
-      let machine = machines.first(where: { $0.name == pod.spec.nodeName && $0.offUntil == nil })
+    guard let machine = machines.first(where: { $0.name == pod.spec.nodeName && $0.isInContact })
     else { return }
     if pod.metadata.isEnding, dice.chance(percent: 60) { return kubernetes.remove(pod) }
+    if let stranded {
+      return fail("\(application.name) runs on \(stranded.name), and on \(machine.name)")
+    }
     let found = application.volumes.map { machine.directories[$0] }
     guard found.allSatisfy({ $0 == application.version }) else {
       return fail(
         "\(application.name) finds \(found) on \(machine.name), and not \(application.version)")
     }
+    write(application, on: machine)
+  }
+
+  private func write(_ application: Application, on machine: VolumeMachine) {
+    guard !application.isIdle else { return }
+    for volume in application.volumes { machine.directories[volume] = Int(now) }
     application.version = Int(now)
-    for volume in application.volumes { machine.directories[volume] = application.version }
+    application.writes.append(Int(now))
+  }
+
+  /// Returns the machine on which the log has an application's volumes.
+  func home(of application: Application) -> VolumeMachine {
+    let name = cluster.setup.volumes.placements[application.volumes[0]]?.value.node
+    return machines.first { $0.name == name } ?? machines[1]
   }
 }

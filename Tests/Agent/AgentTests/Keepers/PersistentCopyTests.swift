@@ -30,6 +30,35 @@ struct PersistentCopyTests {
     }
   }
 
+  @Test("A transfer ends before it takes the kubelet's reserve", arguments: [true, false])
+  func reserve(lacksInodes: Bool) async throws {
+    try await FakeNode.with { node in
+      let machine = node.machine
+      let trash = ["pvc-2.5", "pvc-3.5"].map { "/data-volumes/trash/\($0)/row" }
+      for file in trash + [Self.row] { try machine.write("", to: file) }
+      await #expect(throws: Failure.self) {
+        try await VolumeDirectories(node.directory).keepingReserve {
+          if lacksInodes { machine.freeInodes.replace(by: 55_000) }
+          machine.isCrowded.replace(by: !lacksInodes)
+          try await Task.sleep(for: .seconds(3600))
+        }
+      }
+      #expect(FileStatus(machine.path(Self.row)) == nil)
+    }
+  }
+
+  @Test("Something else has written to it: it is not trusted")
+  func foreignWrite() async throws {
+    try await FakeNode.with { node in
+      try node.machine.write("right", to: Self.row)
+      let copies = PersistentCopies(VolumeDirectories(node.directory))
+      try await copies.close(["pvc-1"])
+      #expect(try await copies.isIntact("pvc-1"))
+      try node.machine.write("another", to: Self.row)
+      #expect(try await !copies.isIntact("pvc-1"))
+    }
+  }
+
   @Test("An idle one stays until inodes run short")
   func idle() async throws {
     try await FakeNode.with { node in

@@ -25,6 +25,7 @@ final class FakeHost: ControllerHost {
     /// The machines whose heartbeats arrive.
     var alive: [NodeID] = []
     var missing: [NodeID] = []
+    var areVolumesUnchanged = false
     /// Answers in place of the usual ones.
     var results: [Errand: Result<ErrandResult, Failure>] = [:]
     /// What Traefik lists; nil while it does not answer.
@@ -122,6 +123,7 @@ final class FakeHost: ControllerHost {
     case .volume(.makeDirectory(let volume, _)), .volume(.findDirectory(let volume, _)):
       .directory(path: "/volumes/" + volume)
     case .volume(.trashDirectory): .noDirectory
+    case .volume(.compare): .isUnchanged(state.areVolumesUnchanged)
     case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
     case .ingress(.listKeys(let name, _, _)): .keys([name])

@@ -38,6 +38,8 @@ struct OddNeighbour {
     json["metadata"]["annotations"] = [
       "kubernetes.io/config.mirror": pick([.null, other["uid"]]),
       "muster/backup-command": pick([.null, "'\u{301}\u{0}\u{1b}["]),
+      "muster/backup-every": pick([.null, "1m", "\u{1b}[", "99999999999999999999d"]),
+      "muster/restore-after": pick([.null, "0", "-1s"]),
       "note": .string(String(repeating: #"\"]}"#, count: pick([1, 500]))),
     ]
     let owner: JSONValue = [

@@ -1,0 +1,83 @@
+import Basics
+import ControllerKit
+import KubernetesObjects
+import Membership
+import Projections
+
+/// Finds out which volumes with an interval of their own need a backup now. The leader asks their
+/// node whether they have changed, and only notes it if they have not.
+struct FrequentBackups {
+  /// A question to a node about one group.
+  private struct Question {
+    let round: UInt64
+    /// The answer tells of a moment after this one.
+    let asked: Instant
+    let askedTime: Timestamp
+    var isUnchanged: Bool?
+  }
+
+  /// By the first volume of each group. A question lasts for as long as its group is due.
+  private var questions: [String: Question] = [:]
+  /// The intervals that the last jobs of this leader call for, by volumes.
+  private var needed: [String: Duration] = [:]
+  /// The volumes that are due, and may have changed.
+  private(set) var changed: Set<String> = []
+
+  /// - Parameter groups: those that have a volume which is due, and no job.
+  mutating func plan(
+    _ groups: [(member: Member, names: [String])], _ dueBackups: DueBackups,
+    _ pass: inout ControllerPass
+  ) {
+    let schedule = dueBackups.schedule
+    var notes = schedule.notes
+    let earlier = exchange(&questions, with: [:])
+    changed = []
+    for (member, names) in groups {
+      guard let round = dueBackups.commonRound(of: names), member.comparesVolumes else {
+        changed.formUnion(names)
+        continue
+      }
+      // An answer does not count for ever, even if its note cannot be stored.
+      let interval = schedule.interval(of: names[0])
+      let last = earlier[names[0]].flatMap {
+        $0.round == round && !pass.hasPassed($0.asked + interval) ? $0 : nil
+      }
+      var question = last ?? Question(round: round, asked: pass.now, askedTime: dueBackups.now)
+      if question.isUnchanged == nil {
+        let reply = pass.ask(
+          "compare \(dueBackups.title(of: names[0])) with its backup",
+          .volume(.compare(volumes: names, round: round, on: member.id)), since: question.asked)
+        question.isUnchanged = reply.map { $0.failure == nil && $0.result == .isUnchanged(true) }
+      }
+      questions[names[0]] = question
+      if question.isUnchanged == false { changed.formUnion(names) }
+      for name in names where question.isUnchanged == true {
+        notes.unchanged[name] = .init(round: round, until: question.askedTime)
+      }
+    }
+    notes.unchanged = notes.unchanged.filter { schedule.asked[$0.key] != nil }
+    needed = needed.filter { schedule.asked[$0.key] != nil }
+    notes.stretched = notes.stretched.merging(needed) { $1 }.filter { name, interval in
+      interval > schedule.asked[name] ?? interval
+    }
+    notes.store(&pass)
+  }
+
+  /// Notes how long a job has taken. A volume's first backup says nothing about the later ones.
+  mutating func measure(_ job: BackupJob, _ dueBackups: DueBackups) {
+    guard let result = job.result, result.problem == nil, let started = job.started,
+      let ended = job.ended
+    else { return }
+    for name in job.names where dueBackups.schedule.asked[name] != nil {
+      guard dueBackups.setup.newestBackup(of: name) != nil,
+        !dueBackups.setup.isReplacedSinceBackup(name)
+      else { continue }
+      needed[name] = VolumeSchedule.interval(forJobsOf: ended - started, pausing: result.pause)
+    }
+  }
+}
+
+extension Member {
+  /// Whether its release compares volumes with their backups, and restores them after a death.
+  package var comparesVolumes: Bool { hasVolumeJobs && !record.reported.precedes("0.7.0") }
+}

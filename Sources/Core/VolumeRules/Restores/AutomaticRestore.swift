@@ -1,0 +1,190 @@
+// A claim with the annotation muster/restore-after accepts the loss of its last writes. This file
+// decides whether muster restores it after its machine's death. The fence hook, the restore itself,
+// the alerts, `volume list` and `what-if` all ask here.
+
+import Basics
+import ControllerKit
+package import KubernetesObjects
+package import Membership
+import PlainText
+package import Projections
+import Replication
+
+/// The restore of one group of claims that muster carries out by itself.
+package struct AutomaticRestore: Sendable {
+  /// Why muster does nothing, and what to type.
+  package struct Obstacle: Error, Equatable, Sendable {
+    /// It completes "muster does not restore it by itself, since ...".
+    package let reason: String
+    /// Nil if the obstacle goes with a cause that has an alert of its own, or with time.
+    var fix: String?
+  }
+
+  /// What is to be done now.
+  package enum Step: Equatable, Sendable {
+    /// The machine is up, or the claims are being moved or restored.
+    case nothing
+    case hold(Obstacle)
+    /// The machine has not been down for long enough.
+    case wait
+    case fence
+    case restore
+  }
+
+  /// A backup counts for this many intervals.
+  private static let intervalLimit = 5
+
+  package let volumes: [PersistentVolume]
+  package let member: Member
+  /// For how long the machine has to be down.
+  package let delay: Duration
+  package private(set) var step = Step.nothing
+  /// What would keep muster from it if the machine died now, or does so since it has died.
+  package private(set) var obstacle: Obstacle?
+  /// The time from the last write that the backups have for certain to the machine's death, or to
+  /// the present if it is up.
+  package private(set) var loss = Duration.zero
+  /// The index of the machine's outage; nil if it is up.
+  package let outage: UInt64?
+  /// The round of the backups that the log names.
+  private let round: UInt64
+
+  package var claims: [String] { volumes.map(\.claim) }
+
+  /// - Parameter volumes: those of one member that share pods. One of them has the annotation.
+  init(of volumes: [PersistentVolume], on member: Member, _ facts: RestoreFacts) {
+    let setup = facts.cluster.setup
+    let outage = setup.failover.outages[member.id]
+    self.volumes = volumes
+    self.member = member
+    self.outage = outage?.index
+    round = volumes.map { setup.savedRound(of: $0.fullName) }.min() ?? 0
+    let claims = volumes.compactMap { facts.claims[$0.claim] }
+    delay = claims.compactMap(DurationAnnotation.restoreAfter.value).max() ?? .zero
+    if let saved = volumes.compactMap({ facts.schedule.savedTime(of: $0.fullName) }).min() {
+      // A backup is dated by the leader's clock, and may be a moment later than the last heartbeat.
+      loss = ((outage?.since ?? facts.now) - saved).magnitude
+    }
+    do {
+      try requireConsent(of: claims, facts)
+      try requireSoundBackups(facts)
+      try requirePlace(facts)
+    } catch {
+      obstacle = error
+    }
+    guard let outage, volumes.allSatisfy({ setup.volumes.transfers[$0.fullName] == nil }) else {
+      return
+    }
+    if let obstacle {
+      step = .hold(obstacle)
+    } else if facts.now - outage.since < delay {
+      step = .wait
+    } else {
+      step = outage.fence == nil ? .fence : .restore
+    }
+  }
+
+  private func requireConsent(of claims: [PersistentVolumeClaim], _ facts: RestoreFacts)
+    throws(Obstacle)
+  {
+    let annotation = DurationAnnotation.restoreAfter
+    if let other = claims.first(where: { annotation.value(in: $0) == nil }) {
+      throw Obstacle(
+        reason: "its pod also has \(other.fullName), which lacks \(annotation.key)",
+        fix: "muster kubectl " + other.annotating("\(annotation.key)=\(delay.wholeSeconds)s"))
+    }
+    if let deleted = claims.first(where: \.metadata.isEnding) {
+      throw Obstacle(reason: "\(deleted.fullName) was deleted")
+    }
+    guard facts.cluster.setup.failsOver else {
+      throw Obstacle(reason: "failover is off", fix: "muster set failover=on")
+    }
+    if let live = claims.first(where: { !$0.mayPause }) {
+      throw Obstacle(
+        reason: "\(live.fullName) asks for live backups",
+        fix: "muster kubectl " + live.annotating("\(PersistentVolumeClaim.backupAnnotation)-"))
+    }
+  }
+
+  private func requireSoundBackups(_ facts: RestoreFacts) throws(Obstacle) {
+    let setup = facts.cluster.setup
+    for volume in volumes {
+      let name = volume.fullName
+      guard let saved = setup.newestBackup(of: name), setup.takesBackups else {
+        throw Obstacle(reason: "\(volume.claim) has no backup")
+      }
+      guard saved.kind == .consistent else {
+        throw Obstacle(reason: "the backup of \(volume.claim) was taken live")
+      }
+      guard !saved.sharesDisk else {
+        throw Obstacle(reason: "the backups of \(volume.claim) are on its own disk")
+      }
+      guard setup.failedReads[name] == nil else {
+        throw Obstacle(reason: "a restore could not read the backups of \(volume.claim)")
+      }
+      guard !setup.isReplacedSinceBackup(name), !volume.isLost else {
+        throw Obstacle(reason: "\(volume.claim) was restored or lost after its newest backup")
+      }
+      guard loss <= facts.schedule.interval(of: name) * Self.intervalLimit else {
+        throw Obstacle(
+          reason: "the backup of \(volume.claim) is older than \(Self.intervalLimit) intervals")
+      }
+    }
+    guard Set(volumes.map { setup.newestBackup(of: $0.fullName)?.time }).count == 1 else {
+      throw Obstacle(reason: "the newest backups of its pod's claims are not of one moment")
+    }
+  }
+
+  private func requirePlace(_ facts: RestoreFacts) throws(Obstacle) {
+    let cluster = facts.cluster
+    guard !OutageWatch.mayBeAway(member.id, in: cluster) else {
+      throw Obstacle(reason: "\(member.name) is in maintenance, or being rebooted")
+    }
+    guard outage != nil || cluster.voters.count > 2 || !cluster.voters.contains(member.id) else {
+      throw Obstacle(reason: "the cluster has no quorum without \(member.name)")
+    }
+    let watched = cluster.nodes.filter(OutageWatch.watches)
+    let down = watched.count { $0.id == member.id || cluster.setup.isDown($0) }
+    guard down == 1 || 2 * down <= watched.count else {
+      throw Obstacle(reason: "most nodes are down, so the network may be the cause")
+    }
+    let target: Member
+    do {
+      target = try facts.check(claims).bestTarget(except: member.name)
+    } catch {
+      throw Obstacle(reason: "no other node can take it (\(error.reason))")
+    }
+    if let old = (cluster.controlPlane + [target]).first(where: \.record.precedesAutomaticRestores)
+    {
+      throw Obstacle(reason: "\(old.name) needs muster 0.7.0")
+    }
+  }
+
+  /// Returns why the backups that the target has must not be restored unasked; nil if they may.
+  package func objection(to backups: [StoredBackup]) -> String? {
+    guard backups.allSatisfy({ $0.kind == .consistent }) else {
+      return "its newest backup at the target was taken live"
+    }
+    guard backups.allSatisfy({ $0.order?.round ?? 0 >= round }) else {
+      return "the target lacks its newest backup, or that is damaged"
+    }
+    return Set(backups.map(\.moment)).count == 1
+      ? nil : "the backups of its pod's claims are not of one moment"
+  }
+
+  /// Returns what the log keeps as the reason for the restore of some backups.
+  package func reason(for backups: [StoredBackup], in cluster: Cluster) -> String {
+    let death = cluster.setup.failover.outages[member.id]?.since
+    // The target may have a later backup, whose end the log has not seen.
+    let later = backups.filter { $0.order?.round ?? 0 > round }.map(\.time).min()
+    let lost = death.flatMap { death in later.map { max(.zero, death - $0) } } ?? loss
+    return
+      "\(member.name) is fenced. Up to \(lost.wholeSeconds + 1) seconds of writes before it went "
+      + "silent are lost; if it returns, its folder with them goes to its trash"
+  }
+}
+
+extension NodeRecord {
+  /// An earlier release would not end such a restore when the machine comes back.
+  fileprivate var precedesAutomaticRestores: Bool { reported.precedes("0.7.0") }
+}

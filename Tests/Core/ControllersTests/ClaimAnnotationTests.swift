@@ -1,0 +1,251 @@
+import Basics
+import ControllerLoop
+import FakeKubernetes
+import KubernetesClient
+import KubernetesObjects
+import Membership
+import Platform
+import Projections
+import Testing
+
+@testable import ControllerKit
+@testable import VolumeRules
+
+extension ControllerBench {
+  fileprivate func annotate(_ name: String, _ key: String, _ value: String?) throws {
+    try api.edit(PersistentVolumeClaim.self, "shop/" + name) {
+      $0.metadata.annotations["muster/" + key] = value
+    }
+  }
+
+  fileprivate func pass(_ seconds: Int) {
+    clock.timeOfDay.withLock { $0 = $0 + .seconds(seconds) }
+    clock.advance(by: .seconds(seconds))
+  }
+
+  /// Makes a cluster with backups, whose pod on n2 has the claims a and b.
+  fileprivate static func withDatabase(_ controller: any Controller) throws -> ControllerBench {
+    let example = ControllerCase(
+      controller: controller, request: "",
+      prepare: { bench in
+        bench.host.state.members = (1...3).map { FakeHost.member($0, release: "0.7.0") }
+        bench.host.state.settings.merge([
+          "backup.to": "/backups", "hostpath-storage": "on", "failover": "on",
+        ]) { $1 }
+        for name in ["a", "b"] { try bench.addVolume(name) }
+        try bench.addUser("db", of: "a", "b")
+        try bench.annotate("a", "backup-every", "1m")
+      }, isDone: { _ in true })
+    return try ControllerBench(example)
+  }
+
+  fileprivate func objects() throws -> CachedObjects {
+    var objects = CachedObjects()
+    func add<Object>(_ query: ObjectQuery<Object>) throws {
+      objects[query] = ObjectList(try api.objects(query))
+    }
+    try add(PersistentVolume.all)
+    try add(PersistentVolume.allManaged)
+    try add(PersistentVolumeClaim.all)
+    try add(Node.all)
+    try add(BackupNotes.query)
+    try add(ObjectQuery<Pod>(namespace: "shop"))
+    return objects
+  }
+
+  fileprivate func list() throws -> VolumeList {
+    try #require(objects().volumeList(in: host.cluster(), at: clock.wall))
+  }
+}
+
+@Suite("A claim with an interval of its own") struct FrequentBackupTests {
+  private let bench: ControllerBench
+
+  init() async throws {
+    bench = try .withDatabase(BackupController())
+    try bench.addVolume("other", on: "n3")
+    // The fake dates the backups of one job alike, as a node does.
+    bench.host.state.results[.volume(.volumeJob(Self.firstOfOther, on: NodeID(3)))] = .success(
+      .jobEnded(.init(saved: [SavedData("pvc-other", at: bench.clock.wall - .seconds(1))])))
+    bench.start()
+    try await bench.settle()
+  }
+
+  private static let firstOfOther = VolumeJob.saveVolumes(
+    round: 11, [VolumeToSave(name: "pvc-other", claim: "shop/other")])
+
+  private var events: [VolumeEvent] { bench.host.state.volumeEvents }
+
+  @Test("is saved with its group, and without the other volumes and the cluster")
+  func changed() async throws {
+    for _ in 1...3 {
+      let count = events.count
+      bench.pass(61)
+      try await bench.wait(for: "a round") { events.count == count + 2 }
+      try await bench.settle()
+      let outcome = bench.host.state.setup.lastRound
+      #expect(outcome?.saved.map(\.name) == ["pvc-a", "pvc-b"])
+      #expect(events.dropFirst(count).map(\.isRoutine) == [true, true])
+    }
+    #expect(try bench.alerts.isEmpty && bench.list().clusterStake == nil)
+  }
+
+  @Test("costs no job and no event while it does not change, and counts as fresh")
+  func unchanged() async throws {
+    bench.host.state.areVolumesUnchanged = true
+    let count = events.count
+    for _ in 1...8 {
+      bench.pass(61)
+      try await bench.settle()
+    }
+    let row = try #require(bench.list().volumes.first { $0.claim == "shop/b" })
+    #expect(events.count == count && bench.alerts.isEmpty)
+    #expect(row.backup?.lossSeconds ?? .max < 61 && row.backup?.ageSeconds ?? 0 > 8 * 60)
+    bench.host.state.areVolumesUnchanged = false
+    bench.pass(61)
+    try await bench.wait(for: "a round") { events.count == count + 2 }
+  }
+
+  @Test("is overdue by that interval")
+  func overdue() async throws {
+    bench.host.state.isLeading = false
+    bench.pass(200)
+    try await bench.settle()
+    #expect(bench.alerts == ["the backup of shop/a and shop/b is overdue"])
+  }
+
+  @Test("gets a longer one if its pauses take too long, and the list says so")
+  func stretched() async throws {
+    let group = ["a", "b"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
+    bench.host.state.isLeading = false
+    bench.pass(61)
+    var result = VolumeJobResult(
+      saved: group.map { [now = bench.clock.wall] in SavedData($0.name, at: now) })
+    result.pause = .seconds(8)
+    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2)))] =
+      .success(.jobEnded(result))
+    bench.host.state.isLeading = true
+    try await bench.wait(for: "a round") { events.count == 4 }
+    try await bench.settle()
+    bench.pass(100)
+    try await bench.settle()
+    #expect(try events.count == 4 && bench.list().volumes[0].interval?.seconds == 180)
+    #expect(try bench.list().stakes.contains { $0.contains("stretched for shop/a (every 3m)") })
+  }
+
+  @Test("is saved at once after a restore, as any claim is")
+  func replaced() async throws {
+    var placement = VolumePlacement(
+      volume: "pvc-other", node: "n3", after: 1, formerNodes: [], problem: "")
+    placement.isReplaced = true
+    try bench.host.record(.volume(.placed(placement)))
+    try await bench.wait(for: "its backup") {
+      bench.host.state.setup.savedRound(of: "pvc-other") > 13
+    }
+  }
+}
+
+@Suite("A claim that asks for a restore after its machine's death") struct AutomaticRestoreTests {
+  private let bench: ControllerBench
+
+  init() throws {
+    bench = try .withDatabase(ClaimAnnotationController())
+    for name in ["a", "b"] { try bench.annotate(name, "restore-after", "30s") }
+    try save()
+  }
+
+  private func save(_ edit: (inout SavedData) -> Void = { _ in }) throws {
+    var outcome = RoundOutcome(after: 10, time: bench.clock.wall)
+    outcome.saved = ["pvc-a", "pvc-b"].map { SavedData($0, at: outcome.time) }
+    edit(&outcome.saved[1])
+    try bench.host.record(.volume(.backupEnded(outcome)))
+  }
+
+  private func restore() throws -> AutomaticRestore {
+    let all = try bench.objects().automaticRestores(in: bench.host.cluster(), at: bench.clock.wall)
+    #expect(all.map(\.claims) == [["shop/a", "shop/b"]])
+    return try #require(all.first)
+  }
+
+  private func die(_ node: UInt64 = 2) throws {
+    try bench.host.record(.failover(.down(NodeID(node), since: bench.clock.wall)))
+  }
+
+  @Test("waits for its time and for a fence, and what-if says so before")
+  func steps() throws {
+    bench.pass(40)
+    #expect(
+      try bench.list().stake(on: "n2")?.hasSuffix(
+        "; muster restores shop/a and shop/b by itself after 30s and a fence") == true)
+    #expect(try restore().step == .nothing)
+    try die()
+    #expect(try restore().step == .wait)
+    // The age that counts is that at the death.
+    bench.pass(3000)
+    #expect(try restore().step == .fence && restore().loss.wholeSeconds == 40)
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    #expect(try restore().step == .restore)
+  }
+
+  @Test(
+    "stays where it is in any doubt",
+    arguments: [
+      "lacks", "live", "older than", "one moment", "own disk", "most nodes", "can take", "0.7.0",
+    ])
+  func doubt(word: String) throws {
+    switch word {
+    case "lacks": try bench.annotate("b", "restore-after", nil)
+    case "live": try save { $0.kind = .live }
+    case "older than": bench.pass(301)
+    case "one moment": try save { $0.time = $0.time - .seconds(5) }
+    case "own disk": try save { $0.sharesDisk = true }
+    case "most nodes": try die(3)
+    case "can take":
+      for name in ["n1", "n3"] {
+        try bench.api.edit(Node.self, name) { $0.spec.unschedulable = true }
+      }
+    default: bench.host.state.members[0] = FakeHost.member(1, release: "0.6.0")
+    }
+    #expect(try bench.list().stake(on: "n2")?.contains("does not restore") == true)
+    try die()
+    bench.pass(60)
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    guard case .hold(let obstacle) = try restore().step else {
+      Issue.record("muster goes on")
+      return
+    }
+    #expect(obstacle.reason.contains(word))
+  }
+
+  @Test("is not restored any more once its machine has been back")
+  func overtaken() throws {
+    try die()
+    var transfer = VolumeTransfer(
+      volume: "pvc-a", claim: "shop/a", from: "n2", to: NodeID(3), origin: .backup(snapshot: "1"))
+    transfer.group = TransferGroup(id: 1, size: 1)
+    transfer.outage = 7
+    try bench.host.record(.volume(.moving(transfer)))
+    func isAllowed(_ stage: TransferStage) -> Bool {
+      let cluster = bench.host.cluster()
+      let step = TransferStep(group: 1, from: .installing, to: stage)
+      return (try? cluster.setup.requirePossible(.advanced(step), in: cluster)) != nil
+    }
+    #expect(isAllowed(.arrived))
+    try bench.host.record(.failover(.up(NodeID(2), fence: 0)))
+    #expect(!isAllowed(.arrived) && isAllowed(.failed))
+  }
+
+  @Test("is an alert if an annotation cannot take effect")
+  func alerts() async throws {
+    bench.start()
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+    try bench.annotate("b", "restore-after", "soon")
+    try await bench.settle()
+    #expect(bench.alerts.count == 2 && bench.alerts[0].hasSuffix("is no duration of 0s to 30d"))
+    try bench.annotate("b", "restore-after", "1m")
+    bench.host.state.settings["backup.to"] = nil
+    try await bench.settle()
+    #expect(bench.alerts.map { $0.hasSuffix("no target for backups") } == [true, true, true])
+  }
+}

@@ -1,0 +1,168 @@
+"""A database comes back by itself after its machine's death, as the manual's page says."""
+
+import json
+import re
+import time
+from collections.abc import Callable
+
+import pytest
+from cluster import SERVERS, Cluster
+from machines import LAB, ROOT, Machine, wait_until, write
+from support import backups, bank, page
+from support.checks import expect, is_in_time, require
+
+PAGE = ROOT / "Sources/Manual/Tasks/AutomaticRestore.md"
+CLAIM = bank.POSTGRES[0]
+PSQL = bank.CLIENTS["postgres"]
+# The test notes in /shared which machines it has switched off.
+HOOK = '#!/bin/sh\ntest -e "/shared/off-$MUSTER_ABOUT"\n'
+# Commits the time each second, by which a restore shows what it has lost.
+TICKER = (
+    "muster kubectl exec postgres-0 -- sh -c "
+    """'(while sleep 1; do psql -qc "insert into marks values ($(date +%s))"; done) </dev/null >/dev/null 2>&1 &'"""
+)
+LONGEST_LOSS = 90
+LONGEST_OUTAGE = 120
+
+
+def follow_page(cluster: Cluster) -> None:
+    for step in page.steps(PAGE.read_text()):
+        assert isinstance(step, page.Command)
+
+        def lacks(step: page.Command = step) -> str | None:
+            return step.missing_line(cluster.type(Machine(step.machine), step.text.partition("#")[0]))
+
+        if step.may_repeat:
+            wait_until(step.text, lambda lacks=lacks: not lacks(), seconds=300, pause=3)
+        else:
+            require(step.text, not lacks())
+
+
+def home(server: Machine) -> Machine:
+    return Machine(bank.volumes(server)[CLAIM]["node"])
+
+
+def wait_until_protected(server: Machine) -> Machine:
+    """Returns the database's machine, once what-if says that it would come back."""
+    machine = home(server)
+
+    def is_protected() -> bool:
+        return "muster restores default/data-postgres-0" in server.attempt(f"muster what-if fail {machine.name}")[1]
+
+    wait_until("a backup from which muster would restore", is_protected, seconds=300, pause=2)
+    return machine
+
+
+def cut(machine: Machine) -> None:
+    machine.power_off()
+    write(LAB / f"shared/off-{machine.name}", "")
+
+
+def boot(machine: Machine, witness: Machine) -> None:
+    (LAB / f"shared/off-{machine.name}").unlink()
+    machine.boot()
+    ready = f"muster kubectl wait --for condition=Ready node/{machine.name} --timeout 10s; muster status"
+    wait_until("the machine's return", lambda: "high-availability: yes" in witness.shell(ready), seconds=400, pause=2)
+
+
+def lost_seconds(server: Machine, cut_time: float) -> float:
+    """Waits for a commit, checks the sum, and returns for how long before the cut the database has no writes."""
+    question = "insert into marks values (0); select sum(balance) from accounts; select max(mark) from marks;"
+    answer = wait_until("a commit", lambda: server.shell(f"timeout 20 {PSQL}", question).split(), 600, 1)
+    require("the sum is right", answer[0] == bank.SUM)
+    return cut_time - int(answer[1])
+
+
+def survive(
+    what: str,
+    cluster: Cluster,
+    before: Callable[[Machine], object] = lambda _: None,
+    after: Callable[[Machine, Machine], object] = lambda *_: None,
+) -> bool:
+    """Cuts the power of the database's machine, and brings it back later. Returns whether all was in time."""
+    print(f"{time.strftime('%T')} {what}")
+    victim = wait_until_protected(cluster.servers[0])
+    witness = cluster.witness(victim)
+    before(victim)
+    cut_time = time.time()
+    cut(victim)
+    after(victim, witness)
+    loss = lost_seconds(witness, cut_time)
+    outage = time.time() - cut_time
+    require("the database runs on another node", home(witness).name != victim.name)
+    witness.shell(TICKER)
+    boot(victim, witness)
+    return all([is_in_time("lost writes", loss, LONGEST_LOSS), is_in_time("first commit", outage, LONGEST_OUTAGE)])
+
+
+def type_the_advice(victim: Machine, witness: Machine) -> None:
+    command = f"muster fence {victim.name}"
+    expect("status has the command", witness, "muster status", "does not restore default/data-postgres-0", command)
+
+    def has_command() -> bool:
+        return json.loads(witness.shell("muster incidents -o json"))["incidents"][-1]["fix"] == command
+
+    wait_until("that command in the incident", has_command, pause=1)
+    witness.shell(command)
+
+
+def during_backup(victim: Machine) -> None:
+    victim.shell("timeout 280 sh -c 'until pgrep -f \"restic.* [b]ackup --host\"; do sleep 0.1; done'")
+
+
+def move_to_leader(server: Machine) -> None:
+    nodes = server.shell("muster nodes")
+    leader = re.findall(r"^(n\d)\b.*\bleader\b", nodes, re.MULTILINE)[0]
+    if home(server).name != leader:
+        server.shell(f"muster volume move {' '.join(bank.POSTGRES)} {leader}")
+        wait_until("the database", lambda: server.shell(TICKER) == "", pause=1)
+
+
+def cut_the_receiver(victim: Machine, witness: Machine) -> None:
+    others = [Machine(name) for name in SERVERS.servers if name != victim.name]
+
+    def receiver() -> Machine | None:
+        folder = "/var/lib/muster-volumes/transfers"
+        return next((machine for machine in others if any(machine.path(folder).glob("pvc-*"))), None)
+
+    machine = wait_until("the restore", receiver, seconds=400)
+    machine.power_off()
+    machine.boot()
+
+
+def crash_and_reboot(cluster: Cluster) -> None:
+    server = cluster.servers[0]
+    server.shell("muster kubectl annotate --overwrite pvc data-postgres-0 wal-postgres-0 muster/restore-after=5m")
+    victim = wait_until_protected(server)
+    witness = cluster.witness(victim)
+    witness.shell(PSQL, "insert into marks values (2000000000);")
+    cut(victim)
+    expect("the machine counts as down", witness, "muster status", f"{victim.name} is down")
+    boot(victim, witness)
+    require("a quick reboot loses nothing", lost_seconds(witness, 2_000_000_000) == 0)
+    require("the database has stayed", home(witness).name == victim.name)
+
+
+@pytest.mark.shape(SERVERS)
+def test_five_power_cuts(cluster: Cluster) -> None:
+    """PostgreSQL has right sums after each power cut of its machine, and loses nothing in a quick reboot."""
+    server = backups.begin(cluster)
+    server.shell("muster kubectl delete deployment/web deployment/sqlite pvc/sqlite")
+    server.shell(TICKER)
+    follow_page(cluster)
+
+    first = home(server)
+    survive("without a hook", cluster, after=type_the_advice)
+    expect("the old folders are named", server, "muster volume list", f"trash/{bank.volumes(server)[CLAIM]['volume']}")
+    incidents = json.loads(server.shell("muster incidents -o json"))["incidents"]
+    incident = next(row["id"] for row in incidents if first.name in row["nodes"])
+    expect("the incident says what was lost", server, f"muster incidents {incident}", "seconds of writes")
+
+    for machine in cluster.servers:
+        machine.shell("cat >/var/lib/muster/fence; chmod 700 /var/lib/muster/fence; sync", stdin=HOOK)
+    in_time = [survive("with a hook", cluster), survive("during a backup", cluster, before=during_backup)]
+    move_to_leader(server)
+    in_time.append(survive("of the leader", cluster))
+    survive("with a second cut during the restore", cluster, after=cut_the_receiver)
+    crash_and_reboot(cluster)
+    require("each single cut was over in time", all(in_time))
