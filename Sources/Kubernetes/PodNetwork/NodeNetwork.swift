@@ -147,17 +147,21 @@ package struct NodeNetwork: Sendable {
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
     let hasIptables = try await findIptables()
     var found: [NetworkEntry]
-    do { found = try await repairTable(new, isNew: isNew) } catch
-      where KernelNetwork.lacksSupport(error)
-    {
+    // The other repairs wait neither for iptables, whose tables an operator can make unreadable,
+    // nor for the probes.
+    var failure: (any Error)?
+    do {
+      found = try await repairTable(new, isNew: isNew)
+      do { if hasIptables { try await repairExceptions(new) } } catch
+        where !KernelNetwork.lacksSupport(error)
+      {
+        failure = error
+      }
+    } catch  where KernelNetwork.lacksSupport(error) {
       throw Failure(
         "\(error). The kernel \(try await KernelSettings.release()) lacks a part of nftables: "
           + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
     }
-    // The other repairs wait neither for iptables, whose tables an operator can make unreadable,
-    // nor for the probes.
-    var failure: (any Error)?
-    do { if hasIptables { try await repairExceptions(new) } } catch { failure = error }
     let newSizes = PacketSizes(
       fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: spec.mtu)
     // Until the end, so that a repair that fails is made in full again.

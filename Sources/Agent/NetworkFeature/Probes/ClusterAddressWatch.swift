@@ -62,7 +62,9 @@ struct ClusterAddressWatch: Sendable {
   private static func all(of service: Service, with slices: [EndpointSlice], on node: String)
     -> [ForwardedAddress]
   {
+    // A headless Service has `None`, which would pass as a host's name.
     let hosts = service.spec.clusterIPs.compactMap { AddressRange.host(in: $0) }
+      .filter { AddressRange(only: $0) != nil }
     let onlyNode = service.spec.internalTrafficPolicy == "Local" ? node : nil
     return service.spec.ports.flatMap { port -> [ForwardedAddress] in
       guard port.protocol ?? "TCP" == "TCP", let number = number(of: port) else { return [] }
