@@ -152,11 +152,16 @@ package struct NetworkLayout: Equatable, Sendable {
     let tunnel = "udp dport \(Self.port)"
     let masquerade = zip(ranges.whole, ranges[number]).flatMap { all, own in
       let (ip, multicast) = all.isIPv6 ? ("ip6", "ff00::/8") : ("ip", "224.0.0.0/4")
-      return [
+      var matches = [
         "\(ip) saddr \(own) \(ip) daddr != \(all) \(ip) daddr != \(multicast)",
         // The answer to any other source would not come back through the tunnel.
         "oifname \"\(Self.device)\" \(ip) saddr != \(all)",
-      ].map { $0 + " masquerade fully-random" }
+      ]
+      // The node's own pods take the probes' address for their broadcast address.
+      if !own.isIPv6 {
+        matches.append("ip saddr \(ProbeNamespaces.address(in: own)) ip daddr \(own)")
+      }
+      return matches.map { $0 + " masquerade fully-random" }
     }
     // To any other address of this node, a pod's packet comes with its own node's as the source.
     let toHost = uplink == nil ? "" : "\(outer) daddr \(host) "
