@@ -83,7 +83,7 @@ extension ControllerBench {
       bench.pass(61)
       try await bench.wait(for: "a round") { events.count == count + 2 }
       try await bench.settle()
-      let outcome = bench.host.state.setup.lastRound
+      let outcome = bench.host.state.setup.volumes.lastOutcome?.value
       #expect(outcome?.saved.map(\.name) == ["pvc-a", "pvc-b"])
       #expect(events.dropFirst(count).map(\.isRoutine) == [true, true])
     }

@@ -59,6 +59,7 @@ extension VolumeWorld {
     var actual = row
     actual.backup = VolumeList.Backup(at: brought.time, brought.kind, now: wallTime)
     actual.backup?.caveat = row.backup?.caveat
+    actual.backup?.unchangedAgeSeconds = row.backup?.unchangedAgeSeconds
     let stakes = [row, actual].map { VolumeList([$0]).stake(on: row.node) }
     guard row.backup?.time == actual.backup?.time, stakes[0] == stakes[1] else {
       return fail("what-if says \(stakes[0] ?? "nothing"), and a restore brings \(brought.time)")
