@@ -39,7 +39,6 @@ def holds(node: ast.expr, request: Request) -> bool:
 class Router:
     rule: str
     priority: int
-    provider: str
     # `web` counts only if the route takes plain HTTP there.
     entry_points: frozenset[str]
     is_enabled: bool = True
@@ -61,5 +60,5 @@ def read_routers(listed: list[dict[str, Any]]) -> list[Router]:
         usable = {"websecure"} if "tls" in router else {"web"}
         if entry_points := frozenset(router["entryPoints"]) & usable:
             priority, is_enabled = router.get("priority", 0), router["status"] != "disabled"
-            routers.append(Router(router["rule"], priority, router["provider"], entry_points, is_enabled))
+            routers.append(Router(router["rule"], priority, entry_points, is_enabled))
     return routers

@@ -110,7 +110,7 @@ class Site:
             entry_points.discard("web")
         chosen = self.annotations.get(ROUTER + "priority", "")
         return [
-            Router(text, int(chosen) if chosen.isdigit() else len(text), "kubernetes", frozenset(entry_points))
+            Router(text, int(chosen) if chosen.isdigit() else len(text), frozenset(entry_points))
             for text in map(self.rule_text, self.rules)
         ]
 
@@ -210,8 +210,7 @@ class Law:
         denial = max((router.priority - 1 for router in self.lost if router.takes(request)), default=None)
         if denial is not None and (denial > best or denial == best and answer == DENIED):
             return None if answer == DENIED else f"its protected route is dropped, and it gets {answer}"
-        # Traefik orders the routes of one provider and one priority by chance.
-        providers = [router.provider for router in matching if router.priority == best]
-        if answer == plain or len(providers) > len(set(providers)):
+        # Traefik orders the routes of one priority by chance.
+        if answer == plain or sum(router.priority == best for router in matching) > 1:
             return None
         return f"plain Traefik gives {plain}, and muster's gives {answer}"
