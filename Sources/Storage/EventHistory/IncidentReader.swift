@@ -95,12 +95,11 @@ extension EventHistory {
       + times.compactMap { try $0.map(firstIndex) }
     if let oldest = open.min() { return oldest }
     var ending: UInt64?
-    let next = try event(at: min(state.lastIndex + 1, head))
-    let recent = try firstIndex(next.envelope.time - Incident.settleTime)
+    let next = try event(at: min(state.lastIndex + 1, head)).envelope.time
+    let recent = try firstIndex(next - IncidentTracker.longestReach)
     try forEachEvent(from: recent, through: state.lastIndex) { recorded in
-      if IncidentTracker.endingTypes.contains(recorded.envelope.event.type) {
-        ending = recorded.index
-      }
+      let reach = IncidentTracker.reach(of: recorded.envelope.event.type)
+      if let reach, next - recorded.envelope.time <= reach { ending = recorded.index }
       return ending == nil
     }
     return ending

@@ -99,6 +99,34 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
     #expect(incident.isAbating(at: night.time(200)) && !incident.isAbating(at: night.time(300)))
   }
 
+  @Test("Alerts of a machine that starts again belong to its incident, but those of others do not")
+  func startingAgain() throws {
+    var night = try Night()
+    night.lose(4, since: 0)
+    try night.regain(4, at: 600)
+    night.alert("components", of: "n4", "on n4, kube-proxy is still starting", since: 603)
+    try night.end("components", of: "n4", at: 630)
+    #expect(try night.rows() == ["0..630 | a worker less | n4 did not respond | n4 came back"])
+    let other = Trouble(
+      Trouble.Key("components", of: "n1"), node: id(1), cause: "it ended", since: night.time(635))
+    night.append(.trouble(.began(other)), at: 645)
+    #expect(try night.rows().count == 2)
+  }
+
+  @Test("An alert soon after an operator's work is planned for two minutes, for every reader")
+  func afterWork() throws {
+    var night = try Night()
+    night.log.now = night.time(0)
+    try night.log.join(5, .worker)
+    night.alert("components", of: "n5", "on n5, kube-proxy is still starting", since: 60)
+    #expect(try night.rows(at: 170).isEmpty && night.rows(at: 190).count == 1)
+    try night.end("components", of: "n5", at: 90)
+    #expect(try night.rows().isEmpty)
+    #expect(try night.log.history.incidents(from: night.time(70)) == night.log.history.incidents())
+    night.alert("components", of: "n5", "on n5, the kubelet has ended", since: 300)
+    #expect(try night.rows(at: 310).count == 1)
+  }
+
   @Test("A shutdown of all servers is planned; a power cut is not, and its beginning is unknown")
   func allServers() throws {
     var night = try Night()

@@ -78,9 +78,9 @@ package struct Incident: Hashable, Sendable, Identifiable {
 
   /// Returns whether an operator's work explains it. That ends if a symptom outlasts the work.
   package func isPlanned(at now: Timestamp) -> Bool {
-    guard shutdownEnd != nil || causes.allSatisfy(\.trouble.isPlanned) else { return false }
+    guard shutdownEnd != nil || causes.allSatisfy({ $0.isPlanned(at: now) }) else { return false }
     guard let end = shutdownEnd ?? Self.end(of: causes) else { return true }
-    return signs.allSatisfy { $0.trouble.isPlanned || $0.end?.time ?? now <= end + Sign.aftermath }
+    return signs.allSatisfy { $0.isPlanned(at: now) || $0.end?.time ?? now <= end + Sign.aftermath }
   }
 
   /// Returns whether it is still open although its cause has just ended.

@@ -26,6 +26,8 @@ struct Sign: Hashable, Sendable {
   var end: End?
   /// The condition of the note that its silent server has sent after an outage, if any.
   var ownNote: String?
+  /// Until when an alert counts as a side effect of an operator's work; nil if it never does.
+  var excusedUntil: Timestamp?
 
   init(_ trouble: Trouble, in event: RecordedEvent) {
     self.trouble = trouble
@@ -56,6 +58,14 @@ struct Sign: Hashable, Sendable {
 
   var isAboutBackups: Bool { condition.hasPrefix("backup") || condition == "scheduled-backup" }
 
+  /// Whether it is an alert that a machine's stop or start can cause.
+  var isSideEffect: Bool { kind == .alert && !isAboutBackups && !isAboutMessages }
+
+  /// Returns whether an operator's work explains it.
+  func isPlanned(at now: Timestamp) -> Bool {
+    trouble.isPlanned || excusedUntil.map { end?.time ?? now <= $0 } == true
+  }
+
   /// Returns whether a state still has it.
   func isOpen(in cluster: Cluster) -> Bool {
     let member = trouble.node.flatMap(cluster.node)
@@ -73,14 +83,14 @@ struct Sign: Hashable, Sendable {
 extension Sign {
   /// Two failures that begin within this time have one cause, such as a switch or the power.
   private static let simultaneous = Duration.seconds(30)
-  /// For this long, a dead machine or an outage causes new alerts.
+  /// For this long, a failure, its end or an operator's work causes new alerts.
   static let aftermath = Duration.seconds(120)
 
   /// Returns whether both have the same cause, or one causes the other.
   func isRelated(to other: Sign) -> Bool {
     if kind > other.kind { return other.isRelated(to: self) }
     if isAboutMessages || other.isAboutMessages { return condition == other.condition }
-    if covers(other) || other.covers(self) { return true }
+    if covers(other) || other.covers(self) || isRecovering(with: other) { return true }
     guard overlaps(other), !hasUnknownBeginning, !other.hasUnknownBeginning else { return false }
     let isSimultaneous = (other.since - since).magnitude <= Self.simultaneous
     switch (kind, other.kind) {
@@ -105,6 +115,14 @@ extension Sign {
     guard isNote, let end = end?.time, !other.isAboutBackups else { return false }
     return other.since <= end + Trouble.delay
       && (end...end + Self.aftermath).contains(other.recorded)
+  }
+
+  /// Returns whether an alert began while this machine, or the cluster, was starting up again.
+  private func isRecovering(with alert: Sign) -> Bool {
+    guard kind != .alert, alert.isSideEffect, let end = end?.time,
+      (end...end + Self.aftermath).contains(alert.since)
+    else { return false }
+    return kind == .outage || alert.trouble.node == nil || alert.concerns(self)
   }
 
   private func overlaps(_ other: Sign) -> Bool {
