@@ -245,8 +245,11 @@ private struct Plan {
     func margin(_ size: Int) -> Int { min(size, available) - (size / 2 + 1) }
     let best = odd(min(wanted, available))
     let existing = current.count
+    // Among slow disks, a voter that stalls may be no worse than the others in a moment.
+    let lacksBetterSet =
+      working.count { observation[$0] == .fit } < 3 && current.allSatisfy(reachable.contains)
     return existing > best && existing <= wanted && !existing.isMultiple(of: 2)
-      && margin(existing) >= margin(best) ? existing : best
+      && (margin(existing) >= margin(best) || lacksBetterSet) ? existing : best
   }
 
   /// Returns the voters after a node in maintenance lends its vote, or a node gets it back.

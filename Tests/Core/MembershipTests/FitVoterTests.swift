@@ -58,6 +58,17 @@ struct FitVoterTests {
     #expect(voters(&three) == [1, 2, 3])
   }
 
+  @Test("Five slow voters stay five when two of them stall, or are troubled first")
+  func slowVotersStay() throws {
+    let slow: [UInt64: Fitness] = [1: .slow, 2: .slow, 3: .slow, 4: .slow, 5: .slow]
+    var stalling = try cluster(5, voters: 5, unfit: slow)
+    for number: UInt64 in [4, 5] { stalling.unfit[NodeID(number)] = .stalled }
+    #expect(voters(&stalling) == [1, 2, 3, 4, 5])
+    var early = try cluster(5, voters: 5, unfit: slow)
+    early.troubled = [NodeID(4), NodeID(5)]
+    #expect(voters(&early) == [1, 2, 3, 4, 5])
+  }
+
   @Test(
     "The fit one of the two that stay gets the only vote",
     arguments: [(1, 2), (3, 1)] as [(UInt64, UInt64)])
