@@ -174,7 +174,9 @@ extension Replica {
     } else if let member = state.memberWithExpiredMaintenance(at: now.wall) {
       ask(.exitMaintenance(member.id.description))
     } else if let roles = RolePolicy.next(state, leader: options.node, observation: observation) {
-      if newVotersHaveWritten(roles) { ask(.assignRoles(roles)) }
+      guard newVotersHaveWritten(roles), !awaitsBetterStandby(than: roles, state, observation)
+      else { return }
+      ask(.assignRoles(roles))
     } else if let successor = successor(),
       RolePolicy.shouldTransferLeadership(
         state, leader: options.node, to: successor, observation: observation)
@@ -190,6 +192,23 @@ extension Replica {
       $0.role != .voter
         || raft.progress(of: $0.node.rawValue)?.match ?? 0 >= roleReconciler.causeIndex
     }
+  }
+
+  /// Returns whether this leader is new, and would move a vote elsewhere once all standbys count
+  /// again. The first one to answer after an election need not be in the best failure domain.
+  private func awaitsBetterStandby(
+    than roles: RoleAssigned, _ state: Cluster, _ observation: Observation
+  ) -> Bool {
+    guard roles.cause == .maintenance || roles.cause == .replaced, !isStopping,
+      now.monotonic < leaderSince + .seconds(5)
+    else { return false }
+    let recorded = Observation(recorded: state)
+    var expected = observation
+    for id in state.controlPlane.filter({ $0.datastoreRole != .voter }).map(\.id)
+    where recorded[id] == .fit && [.unknown, .unlinked, .noDatastore].contains(observation[id]) {
+      expected[id] = .fit
+    }
+    return RolePolicy.next(state, leader: options.node, observation: expected) != roles
   }
 
   /// Leaves the joint configuration, or completes a departure. A leader that loses its vote this
