@@ -127,8 +127,9 @@ extension Replica {
         at: max(now.wall, state.lastTime), observation: batch.observation)
     } catch {
       if error.isTransient { return hold(queued) }
-      // After a start or an election, the datastore needs a moment.
-      if case .lastCopy = error, !hasWaitedTooLong(queued) { return hold(queued) }
+      // After a start or an election, the datastore needs a moment. The refusal must still arrive
+      // within the ten seconds that a command waits by default.
+      if case .lastCopy = error, heldTime(of: queued) < .seconds(8) { return hold(queued) }
       batch.refusals.append(
         (
           queued.origin,
@@ -185,7 +186,7 @@ extension Replica {
 
   /// Holds a request back until it can be decided, for ten seconds at most.
   private mutating func hold(_ queued: PendingRequests.QueuedRequest) {
-    if hasWaitedTooLong(queued) {
+    if heldTime(of: queued) > .seconds(10) {
       answer(queued.origin, .unknown(reason: "another change of the roles is not finished"))
     } else {
       var held = queued
@@ -194,8 +195,8 @@ extension Replica {
     }
   }
 
-  private func hasWaitedTooLong(_ queued: PendingRequests.QueuedRequest) -> Bool {
-    queued.heldSince.map { now.monotonic > $0 + .seconds(10) } ?? false
+  private func heldTime(of queued: PendingRequests.QueuedRequest) -> Duration {
+    now.monotonic.elapsed(since: queued.heldSince ?? now.monotonic)
   }
 
   private mutating func propose(_ batch: Batch) {

@@ -25,15 +25,19 @@ extension PromiseTrial {
     world.writeTrace("the operator previews and tries a \(act) of \(member.name) on \(asked.name)")
     let command = begin(act, of: member, by: asked, &preview)
     preview.settle()
+    // The leader holds some refusals back. They must arrive within the shortest default timeout.
     let number = command.map {
-      world.ask($0, at: act == .leave ? member.id : asked.id, maxAttempts: 200)
+      world.ask(
+        $0, at: act == .leave ? member.id : asked.id, maxAttempts: 200, timeout: 10 * second)
     }
     if act == .maintenance { testSwitchOff(of: member, askedOn: asked, &preview) }
     world.run(for: 60 * second + 20 * phase.longestSync) { world in
       number.map { world.operations[$0].state != .open } ?? true
     }
     guard waitUntilStill(), hadQuorum else { return }
-    compare(preview, with: number.map { world.operations[$0].state }, "\(act) of \(member.name)")
+    compare(
+      preview, with: number.map { world.operations[$0].state }, "\(act) of \(member.name)",
+      hadElection: world.truth.term != truth.term)
   }
 
   /// Simulates an act. Carries it out if it happens to a machine, and else returns its command.
@@ -110,14 +114,11 @@ extension PromiseTrial {
   }
 
   private func compare(
-    _ preview: WhatIfSimulation, with state: ClientOperation.State?, _ act: String
+    _ preview: WhatIfSimulation, with state: ClientOperation.State?, _ act: String,
+    hadElection: Bool
   ) {
     var refusal: String?
     if case .refused(let code)? = state { refusal = code }
-    // The leader holds this refusal back for ten seconds, which is longer than most clients wait.
-    if case .lastCopy? = preview.refusals.last, state == .open || state == .abandoned {
-      refusal = preview.refusals.last?.code
-    }
     // A client's clock may be a year behind those of the nodes.
     guard refusal != "command-forgotten" else { return }
     objects.count("promises: previews")
@@ -134,7 +135,10 @@ extension PromiseTrial {
       return
     }
     // Which of two equal voters stays depends on who leads, and a preview cannot know that.
-    let namesVoters = truth.leader == preview.cluster.leader
+    // Nor does a new leader wait for a standby whose syncs take a second.
+    let namesVoters =
+      truth.leader == preview.cluster.leader && !(hadElection && phase.longestSync >= second)
+    if namesVoters { objects.count("promises: previews name the voters") }
     guard actual?.takesWrites == true, actual?.canLose == expected.canLose,
       truth.voters.count == preview.cluster.voters.count,
       !namesVoters || truth.voters == preview.cluster.voters

@@ -21,6 +21,8 @@ package struct ClientOperation: Sendable {
   var target: NodeID?
   /// The maximum number of attempts; nil for no limit.
   var maxAttempts: Int?
+  /// How long each attempt waits for its answer; nil for a random time.
+  var timeout: UInt64?
   /// What the client knows of the outcome.
   package internal(set) var state = State.open
   /// The number of attempts so far.

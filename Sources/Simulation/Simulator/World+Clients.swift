@@ -48,14 +48,18 @@ extension World {
   /// - Parameters:
   ///   - node: The only node to send it to; nil for any.
   ///   - limit: The maximum number of attempts; nil for no limit.
+  ///   - timeout: How long each attempt waits for its answer; nil for a random time.
   /// - Returns: Its index in `operations`.
   @discardableResult
-  package func ask(_ command: Command, at node: NodeID? = nil, maxAttempts limit: Int? = nil) -> Int
-  {
+  package func ask(
+    _ command: Command, at node: NodeID? = nil, maxAttempts limit: Int? = nil,
+    timeout: UInt64? = nil
+  ) -> Int {
     let request = Request(
       id: workload.drawID(at: now), command: command, actor: "client", reason: "it was time")
     workload.add(
-      ClientOperation(request: request, target: node, maxAttempts: limit, startTime: now))
+      ClientOperation(
+        request: request, target: node, maxAttempts: limit, timeout: timeout, startTime: now))
     schedule(.attempt(workload.operations.count - 1), after: 0)
     return workload.operations.count - 1
   }
@@ -83,16 +87,18 @@ extension World {
     var request = operation.request
     if operation.target != nil { request.origin = node.id }
     if options.plantedBug == .redrawsCommands { request.id = workload.drawID(at: now) }
-    let (caller, deadline) = drawCaller(at: node)
+    let (caller, deadline) = drawCaller(at: node, timeout: operation.timeout)
     workload.calls[caller] = .operation(number, known: invariants.acknowledged)
     if options.plantedBug == .losesRequests, workload.dice.chance(percent: 5) { return }
     post(.request(caller, request, deadline: Instant(nanoseconds: deadline)), to: node)
   }
 
-  private func drawCaller(at node: SimulatedNode) -> (Caller, deadline: UInt64) {
+  private func drawCaller(at node: SimulatedNode, timeout: UInt64? = nil) -> (
+    Caller, deadline: UInt64
+  ) {
     let caller = workload.nextCaller
     workload.nextCaller += 1
-    let wait = workload.dice.spread(200 * millisecond, 15 * second)
+    let wait = timeout ?? workload.dice.spread(200 * millisecond, 15 * second)
     let deadline = node.clock.monotonic(at: now + wait)
     node.calls.append((caller, deadline))
     return (caller, deadline)

@@ -41,7 +41,8 @@ import Testing
   @Test("A node stays while most voters may lack objects", arguments: departuresOfSecond)
   func refused(command: Command) {
     for bench in [cluster(Self.unfit, Self.fit), cluster(Self.unfit, Self.fit, Self.unfit)] {
-      #expect(bench.refusalCode(ask(bench, command)) == "quorum-loss")
+      // By default, a command waits for ten seconds.
+      #expect(bench.refusalCode(ask(bench, command, for: 9)) == "quorum-loss")
       #expect(bench.replicas[0].cluster.node(NodeID(2))?.datastoreRole != nil)
     }
   }
