@@ -53,9 +53,10 @@ extension ObservedHealth {
   /// leader's report has them only a moment later.
   package func including(_ datastore: DatastoreCondition?, in cluster: Cluster) -> ObservedHealth {
     var health = self
-    let faulty = datastore?.failures.compactMap(\.node).compactMap { cluster.node(named: $0)?.id }
-    for id in faulty ?? [] where observation[id] == .fit {
-      health.observation[id] = .noDatastore
+    for fault in datastore?.failures ?? [] {
+      guard let id = fault.node.flatMap({ cluster.node(named: $0) })?.id else { continue }
+      let reported: Fitness = fault.isOne(of: .tooSlow) ? .slow : .noDatastore
+      health.observation[id] = max(health.observation[id], reported)
     }
     return health
   }

@@ -29,13 +29,15 @@ package struct DatastoreSurvey: Sendable {
   /// What the answers mean.
   package var condition: DatastoreCondition {
     let nodes = cluster.controlPlane.compactMap { ownProblem(of: $0) ?? followerProblem(of: $0) }
-    let faulty = nodes.filter { $0.level == .fault }.map(\.node)
-    let voters = cluster.nodes(.voter)
-    let working = voters.count { isPresent($0) && !faulty.contains($0.name) }
-    let shared = [refusal, size, election(isExplained: working < voters.count)].compactMap { $0 }
+    let ofNodes = DatastoreCondition(problems: nodes)
+    let faulty = ofNodes.failures.map(\.node)
+    let lacksVoter = cluster.nodes(.voter).contains { !isPresent($0) || faulty.contains($0.name) }
+    let shared = [refusal, size, election(isExplained: lacksVoter)].compactMap { $0 }
+    let verdict = Verdict(cluster, health.including(ofNodes, in: cluster).observation)
+    // Just after an election, voters that are not observed yet may be well.
+    let isStopped = !faulty.isEmpty && !verdict.takesWrites && verdict.unobserved.isEmpty
     return DatastoreCondition(
-      leader: leader, problems: shared + nodes + outvoted + slowDisks,
-      hasMajority: faulty.isEmpty || working > voters.count / 2)
+      leader: leader, problems: shared + nodes + outvoted + slowDisks, hasMajority: !isStopped)
   }
 
   /// What the log should record: why the datastore takes no writes, or lacks a server.

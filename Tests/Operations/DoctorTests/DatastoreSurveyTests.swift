@@ -186,7 +186,23 @@ struct DatastoreSurveyTests {
     survey.answers[Self.n1]?.disk = .full
     survey.answers[Self.n3] = nil
     survey.health.observations[Self.n3]?.ready = false
+    survey.health.observation[Self.n3] = .silent
     #expect(!survey.condition.available)
+  }
+
+  @Test("Beside a fault, the datastore is available if the status's verdict says so")
+  func oneVerdict() throws {
+    for fitness in Fitness.allCases where fitness != .unknown {
+      for fault in [Kind.diskFull, .tooSlow] {
+        var survey = survey()
+        change(&survey, to: fault)
+        survey.answers[Self.n2]?.disk = fault == .tooSlow ? .full : nil
+        survey.health.observation[Self.n1] = fitness
+        let verdict = try Reports(survey).status.highAvailability.verdict
+        #expect(verdict.takesWrites == fitness.acknowledgesWrites)
+        #expect(survey.condition.available == verdict.takesWrites)
+      }
+    }
   }
 
   @Test("Backups are never sent to datastore import, which takes exports")
