@@ -38,6 +38,7 @@ final class LastingFaultPhase {
     beginWriting()
     defer { isWriting = false }
     let voters = world.truth.voters
+    allowPassingFaults(false)
     switch objects.dice.below(10) {
     case ..<2: beginManyFaults()
     case ..<6: beginFewFaults()
@@ -46,6 +47,7 @@ final class LastingFaultPhase {
     world.run(for: 5 * second + 4 * longestSync)
     PromiseTrial(in: self).run(formerVoters: voters)
     guard world.violation == nil else { return }
+    allowPassingFaults(true)
     for node in world.nodes { node.lastingSyncTime = 0 }
     AdvisedOperator(in: self).followAdvice()
   }
@@ -80,6 +82,13 @@ final class LastingFaultPhase {
   }
 
   // MARK: Faults
+
+  /// A promise rests on each member's fitness, and does not foresee a further fault. Late frames
+  /// make a member silent, and a log far shorter than a real one makes a slow member fall behind.
+  private func allowPassingFaults(_ isAllowed: Bool) {
+    world.isNetworkCalm = !isAllowed
+    objects.keptEntries = isAllowed ? 0 : 200
+  }
 
   /// The time of a sync on the slowest disk that `slowDownDisks` has left.
   var longestSync: UInt64 { members.map(\.lastingSyncTime).max() ?? 0 }

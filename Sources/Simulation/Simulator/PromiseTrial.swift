@@ -33,15 +33,15 @@ struct PromiseTrial {
     )
   }
 
-  /// Runs until no event is committed and no fitness changes for longer than any damping.
+  /// Runs until no event is committed, and no term or fitness changes, for longer than any damping.
   /// - Returns: Whether that happened within a few minutes.
   @discardableResult
   func waitUntilStill() -> Bool {
-    var last: (index: UInt64, fitness: [NodeID: Fitness]?, troubled: Set<NodeID>?) = (0, nil, nil)
+    var last: (UInt64, [Term], [NodeID: Fitness]?, Set<NodeID>?) = (0, [], nil, nil)
     var since = world.now
     for _ in 0..<300 where world.violation == nil {
       let observation = world.leader?.running?.replica.observation
-      let current = (world.truth.lastIndex, observation?.fitness, observation?.troubled)
+      let current = (world.truth.lastIndex, terms, observation?.fitness, observation?.troubled)
       let recovers = phase.members.contains {
         world.truth.node($0.id)?.isSuspected == true && observation?[$0.id] == .fit
       }
@@ -131,12 +131,10 @@ struct PromiseTrial {
     if !phase.serves() {
       fail(.election, "nothing is served after a restart of \(restarted.map(\.name))")
     }
-    waitUntilStill()
+    if !waitUntilStill() { fail(.election, "the cluster never comes to rest after a restart") }
     let before = terms
-    let corrupted = world.statistics.corrupted
     world.run(for: 25 * second)
-    // A corrupted frame closes its link, which may cause an election.
-    if terms != before, world.statistics.corrupted == corrupted {
+    if terms != before {
       fail(.election, "the terms \(before) have become \(terms) without a fault")
     }
   }

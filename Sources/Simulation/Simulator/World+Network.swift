@@ -15,8 +15,8 @@ extension World {
     if !judged, case .raft(let message) = delivery.frame { try invariants.sent(message, by: node) }
     guard let to = indexes[delivery.to] else { return }
     statistics.frames += 1
-    if network.isCut(node.index, to) || networkDice.chance(perMillion: options.lossRate) { return }
-    if networkDice.chance(perMillion: options.corruptionRate) {
+    if network.isCut(node.index, to) || hitsFrame(perMillion: options.lossRate) { return }
+    if hitsFrame(perMillion: options.corruptionRate) {
       return corrupt(delivery.frame, from: node, to: nodes[to])
     }
     let bytes = options.encodes ? delivery.frame.encoded() : nil
@@ -29,9 +29,13 @@ extension World {
     }
   }
 
+  private func hitsFrame(perMillion rate: UInt64) -> Bool {
+    !isNetworkCalm && networkDice.chance(perMillion: rate)
+  }
+
   private func dispatch(_ packet: FrameInFlight, from: Int, to: Int) {
     var delay = networkDice.between(options.delay.lowerBound, options.delay.upperBound)
-    if networkDice.chance(perMillion: options.stragglerRate) {
+    if hitsFrame(perMillion: options.stragglerRate) {
       delay += networkDice.spread(millisecond, 3 * second)
     }
     let time = network.arrival(from, to, at: now + delay, inOrder: !options.reorders)

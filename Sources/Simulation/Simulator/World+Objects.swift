@@ -110,7 +110,10 @@ extension World {
   /// clients have seen.
   func recoverObjects() {
     guard violation == nil, let objects, truth.datastore != nil else { return }
-    let members = nodes.filter { $0.isUp && truth.isControlPlaneMember($0.id) }.map(\.index)
+    // The leader may still hold a departure whose client has given up, until the datastore counts.
+    var members: [Int] {
+      nodes.filter { $0.isUp && truth.isControlPlaneMember($0.id) }.map(\.index)
+    }
     func expect(_ what: String, _ condition: () -> Bool) {
       guard !run(for: 30 * second, until: { _ in condition() }), violation == nil else { return }
       violation = Violation(.liveness, "in the datastore, \(what):\n  \(objects.states)")

@@ -44,6 +44,8 @@ package final class World {
   var faultsPause: Bool { now < faultsPauseUntil }
   var faultDice: SplitMix64
   var networkDice: SplitMix64
+  /// Whether no frame is lost, corrupted or late. Those faults go on after all others have ended.
+  var isNetworkCalm = false
   /// Whether there are still faults and new requests.
   package internal(set) var injectsFaults = true
 

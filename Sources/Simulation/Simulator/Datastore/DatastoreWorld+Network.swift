@@ -188,7 +188,7 @@ extension DatastoreWorld {
       }
       count("flushes")
       records.write(flush, at: position)
-      nodes[place].log.store(Snapshot(position), keeping: dice.below(40))
+      nodes[place].log.store(Snapshot(position), keeping: keptEntries + dice.below(40))
       if dice.chance(percent: 50) { records.clean() }
       after(dice.time(upTo: 20 * millisecond), on: place) { [unowned self] in
         guard nodes[place].records === records else { return }

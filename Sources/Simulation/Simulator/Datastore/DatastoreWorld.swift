@@ -96,6 +96,8 @@ final class DatastoreWorld {
   var clients: [SimulatedClient] = []
   private var watcher: SimulatedWatcher?
   var history = DatastoreHistory()
+  /// How many applied entries a log keeps at least. With few, members often need snapshots.
+  var keptEntries: Index = 0
   /// The first violation of a law, in words.
   var violation: String?
   var trace: ((String) -> Void)?
