@@ -95,7 +95,8 @@ extension PromiseTrial {
       let cluster = replica.cluster
       let isPlanted = world.options.datastoreBug == .switchesOffByLog
       let handover = VoteHandover(
-        member, cluster, isPlanted ? Observation(recorded: cluster) : replica.observation)
+        member, cluster,
+        isPlanted ? Observation(recorded: cluster, troubles: []) : replica.observation)
       if member.maintenance == nil || handover.outcome == .underWay {
         graceEnd = world.now + 5 * second
       } else if !handover.mayImprove || world.now >= graceEnd {

@@ -41,7 +41,7 @@ package enum DatastoreBug: String, CaseIterable, Sendable {
   case advisesWithoutDatastore
   /// A candidate of the membership gives up after two timeouts, however slow the disks are.
   case givesUpSlowElections
-  /// `maintenance enter` judges by the log alone whether a node may be switched off.
+  /// `maintenance enter` judges by suspicions alone whether a node may be switched off.
   case switchesOffByLog
   /// The leader takes every standby's datastore for fit.
   case overlooksUnfitStandbys
