@@ -78,6 +78,10 @@ final class LastingFaultPhase {
       carryOut(.join(.init(node: world.drawRecord(.controlPlane), secret: token.secrets[0].hash)))
     }
     world.run(for: 3 * second)
+    // A server that starts late is suspected, and its recovery may move a vote.
+    world.run(for: 30 * second) { world in
+      members.allSatisfy { world.truth.node($0.id)?.isSuspected == false }
+    }
     world.settle(within: 30 * second)
   }
 
