@@ -60,6 +60,8 @@ def test_foreign_writes(cluster: Cluster, mode: str) -> None:
     cluster.type(server, f"muster set kube-proxy.proxy-mode={mode}")
     start_front(server, worker)
     server.shell("muster kubectl expose pod front --type LoadBalancer --port 8090 --target-port 80")
+    # It has no address that could be dead.
+    server.shell("muster kubectl expose pod front --name headless --cluster-ip None --port 80")
     wait_until("the first pod", lambda: answers(worker), pause=1)
     worker.shell(SAVE)
     start_front(server, worker)
@@ -80,7 +82,7 @@ def test_foreign_writes(cluster: Cluster, mode: str) -> None:
     while time.monotonic() < end:
         server.shell("muster health; sleep 2")
     require("a closed pod restarts no kube-proxy", before == [kube_proxy(each) for each in cluster.machines])
-    server.shell("muster kubectl delete networkpolicy/closed service/front pod/front")
+    server.shell("muster kubectl delete networkpolicy/closed service/front service/headless pod/front")
 
 
 @pytest.mark.shape(PAIR)

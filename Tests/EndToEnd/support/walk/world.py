@@ -284,7 +284,8 @@ class World:
         if self.guarded_since is not None:
             guarded = [answer for answer in self.customer.answers["web"] if answer.time >= self.guarded_since]
             violations.append(laws.unexcused_failures("web", guarded, self.excuses))
-            failed = sum(bool(answer.error) for answer in guarded)
-            self.console.show(f"{failed} of {len(guarded)} guarded requests to web failed")
+            failed = [answer.time - self.guarded_since for answer in guarded if answer.error]
+            when = f", from {failed[0]:.1f} s to {failed[-1]:.1f} s" if failed else ""
+            self.console.show(f"{len(failed)} of {len(guarded)} guarded requests to web failed{when}")
         if any(violations):
             raise Violation("; ".join(filter(None, violations)))
