@@ -5,5 +5,4 @@ package let volumeControllers: [any Controller] = [
   VolumeController(),
   TransferController(),
   BackupController(),
-  ClaimAnnotationController(),
 ]

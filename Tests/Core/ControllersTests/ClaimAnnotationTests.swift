@@ -149,7 +149,8 @@ extension ControllerBench {
   private let bench: ControllerBench
 
   init() throws {
-    bench = try .withDatabase(ClaimAnnotationController())
+    bench = try .withDatabase(BackupController())
+    bench.host.state.isLeading = false
     for name in ["a", "b"] { try bench.annotate(name, "restore-after", "30s") }
     try save()
   }

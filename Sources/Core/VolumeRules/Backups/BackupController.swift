@@ -29,6 +29,7 @@ struct BackupController: Controller {
     if !pass.situation.isLeading { self = BackupController() }
     // `status` and `what-if` read from the cache which claims get no backups.
     _ = pass.listIfKnown(PersistentVolume.all)
+    AnnotationCheck().plan(&pass)
     if let round = setup.volumes.openRound, round.index <= setup.lastForeignRound {
       return record(RoundOutcome(after: round.index, time: now), &pass)
     }

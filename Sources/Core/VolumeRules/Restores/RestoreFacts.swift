@@ -61,7 +61,7 @@ struct RestoreFacts {
 
 extension CachedObjects {
   /// Returns the restores that claims ask for; none while some objects are not known.
-  /// `ClaimAnnotationController` has those objects watched.
+  /// `AnnotationCheck` has those objects watched.
   package func automaticRestores(in cluster: Cluster, at now: Timestamp) -> [AutomaticRestore] {
     RestoreFacts(self, in: cluster, at: now)?.restores ?? []
   }

@@ -6,11 +6,9 @@ import PlainText
 import Projections
 
 /// Names the annotations of claims that cannot take effect, so that nobody relies on them.
-struct ClaimAnnotationController: Controller {
+struct AnnotationCheck {
   /// The most alerts, so that one namespace does not fill a report.
   private static let limit = 5
-
-  let name = "claim-annotations"
 
   func plan(_ pass: inout ControllerPass) {
     guard pass.cluster.setup.hasHadAddOns, let claims = pass.list(PersistentVolumeClaim.all) else {
