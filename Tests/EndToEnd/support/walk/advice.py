@@ -11,6 +11,7 @@ READING = {
     *["export", "bundle", "examine-log", "apiserver-proxy", "token list", "user list", "policy show", "images list"],
     *["kubernetes status", "kubernetes certificates", "kubernetes flags", "volume list", "digest-folder"],
     *["datastore status", "datastore credentials", "datastore export", "history list", "incidents"],
+    *["agent-options", "completion"],
 }
 GROUPS = {"config", "datastore", "history", "images", "kubernetes", "maintenance", "policy", "token", "user", "volume"}
 
