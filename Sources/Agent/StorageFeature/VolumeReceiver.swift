@@ -74,17 +74,26 @@ struct VolumeReceiver: FeatureOperation {
     async throws
   {
     let volume = transferDirectory.volume
+    @Sendable func silence(_ error: any Error) -> APIError {
+      APIError("\(error)", code: .volumeBusy, .unreachable)
+    }
     try await transferDirectory.receive { since, pass, pipe in
       let route = API.volumeChanges.with(.volume, volume).with(.since, since).with(.pass, pass)
       do { try await pull(route, from: source, into: pipe) } catch
         where error.exitStatus == .unreachable
       {
-        throw await senderError(of: route, at: source) ?? error
+        throw await senderError(of: route, at: source) ?? silence(error)
       }
     }
     guard isLast else { return }
     let route = API.volumeDigest.with(.volume, volume).with(.countsAliases, false)
-    try await transferDirectory.verify { try await digest(route, at: source) }
+    try await transferDirectory.verify {
+      do { return try await digest(route, at: source) } catch
+        where error.exitStatus == .unreachable
+      {
+        throw silence(error)
+      }
+    }
   }
 
   /// Runs work that takes room on the disk of the volumes.
@@ -100,7 +109,7 @@ struct VolumeReceiver: FeatureOperation {
   /// transfer sooner.
   private func whileSenderRestarts(_ work: () async throws -> Void) async throws {
     for _ in 1..<Self.senderAttempts {
-      do { return try await work() } catch  where error.exitStatus == .unreachable {
+      do { return try await work() } catch let error as APIError where error.code == .volumeBusy {
         try await Task.sleep(for: Self.lookInterval)
       }
     }
@@ -183,17 +192,21 @@ struct VolumeReceiver: FeatureOperation {
   private func pull(_ route: API.Get<[UInt8]>, from source: NodeAddress, into pipe: DirectoryPipe)
     async throws
   {
+    func write(_ bytes: [UInt8]) async throws {
+      // This node's own disk is no silence of the sender.
+      do { try await pipe.write(bytes) } catch let error as Failure { throw Failure(error.message) }
+    }
     var part: [UInt8] = []
     try await whileBusy {
       try await agent.caller.stream(route, from: source, silence: Self.longestSilence) { bytes in
         part.reserveCapacity(DirectoryPipe.partSize)
         part.append(contentsOf: bytes.readableBytesView)
         if part.count >= DirectoryPipe.partSize / 2 {
-          try await pipe.write(exchange(&part, with: []))
+          try await write(exchange(&part, with: []))
         }
       }
     }
-    try await pipe.write(part)
+    try await write(part)
   }
 
   /// Returns why the sender has broken a pass off; nil if it does not say that.
