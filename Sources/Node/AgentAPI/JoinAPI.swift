@@ -2,7 +2,6 @@
 // stable as those of the cluster API.
 
 package import Basics
-import Crypto
 package import Membership
 import NodeFiles
 
@@ -209,16 +208,6 @@ extension NodeFile {
     recovery = answer.recovery
     guard let incarnation = recovery?.incarnation else { return }
     promisedIncarnation = max(promisedIncarnation ?? 0, incarnation)
-  }
-}
-
-extension Basics.Digest {
-  /// Creates the digest that the log and node.json have in place of a secret.
-  package init(secret: String) {
-    guard let digest = Self(bytes: Array(SHA256.hash(data: Array(secret.utf8)))) else {
-      preconditionFailure("a SHA-256 value has 32 bytes")
-    }
-    self = digest
   }
 }
 

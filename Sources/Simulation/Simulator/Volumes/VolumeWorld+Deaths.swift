@@ -58,6 +58,16 @@ extension VolumeWorld {
       counts["cut off", default: 0] += 1
     }
     append(.failover(.down(machine.id, since: wallTime)))
+    if dice.chance(percent: 15), let application = dice.pick(Array(annotated)) {
+      loseNewestBackup(of: application)
+    }
+  }
+
+  private func loseNewestBackup(of application: Application) {
+    for volume in application.volumes {
+      _ = target[volume]?.popLast()
+      workload.struck[volume] = cluster.lastIndex
+    }
   }
 
   /// Does what the fence hook and the agent's keeper do.
