@@ -157,6 +157,9 @@ extension VolumeWorld {
     let idle = applications[2]
     busy.isIdle = false
     idle.isIdle = true
+    // No restore succeeds from a repository whose damage no check has reached yet.
+    workload.rottenShares = [:]
+    workload.failedTrials = [:]
     run(for: 4 * Self.interval)
     let before = counts
     run(for: 2 * Self.interval)
