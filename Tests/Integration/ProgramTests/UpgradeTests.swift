@@ -87,9 +87,9 @@ extension ProgramInTrouble {
           try await node.readyComponents()
         }
         let keys = try await n1.file("encryption-provider-config", of: "kube-apiserver")
-        // n1 is the only voter, so each version leads a rollout on nodes of the other.
+        // One server always runs the release. Otherwise the first trouble would end the way back.
         let steps: [(nodes: [Node], version: InstalledVersion)] = [
-          ([n1], .new), ([n2, w1], .new), ([n1], release),
+          ([n1], .new), ([n1], release), ([n2, w1], .new),
         ]
         for (number, step) in steps.enumerated() {
           for node in step.nodes {
