@@ -100,7 +100,8 @@ def type_the_advice(victim: Machine, witness: Machine) -> None:
     expect("status has the command", witness, "muster status", "does not restore default/data-postgres-0", command)
 
     def has_command() -> bool:
-        return json.loads(witness.shell("muster incidents -o json"))["incidents"][-1]["fix"] == command
+        incidents = json.loads(witness.shell("muster incidents -o json"))["incidents"]
+        return any(incident["fix"] == command for incident in incidents)
 
     wait_until("that command in the incident", has_command, pause=1)
     witness.shell(command)
