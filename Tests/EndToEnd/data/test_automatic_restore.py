@@ -150,6 +150,9 @@ def test_five_power_cuts(cluster: Cluster) -> None:
     server = backups.begin(cluster)
     server.shell("muster kubectl delete deployment/web deployment/sqlite pvc/sqlite")
     server.shell(TICKER)
+    # The first backup has no mark from which a loss could be measured.
+    server.shell(PSQL, f"insert into marks values ({int(time.time())});")
+    server.shell("muster backup")
     follow_page(cluster)
 
     first = home(server)
