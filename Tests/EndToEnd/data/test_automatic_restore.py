@@ -112,8 +112,7 @@ def during_backup(victim: Machine) -> None:
 
 
 def move_to_leader(server: Machine) -> None:
-    nodes = server.shell("muster nodes")
-    leader = re.findall(r"^(n\d)\b.*\bleader\b", nodes, re.MULTILINE)[0]
+    leader = re.findall(r", leader (n\d)", server.shell("muster status"))[0]
     if home(server).name != leader:
         server.shell(f"muster volume move {' '.join(bank.POSTGRES)} {leader}")
         wait_until("the database", lambda: server.shell(TICKER) == "", pause=1)
