@@ -114,9 +114,11 @@ enum Suggestions {
   private static func isTypingError(_ word: String, for name: String) -> Bool {
     if word.count >= 3, name.hasPrefix(word) { return true }
     let start = zip(word, name).prefix(while: ==).count
-    let (typed, right) = (word.dropFirst(start), name.dropFirst(start))
+    let typed = word.dropFirst(start)
+    let right = name.dropFirst(start)
     let end = zip(typed.reversed(), right.reversed()).prefix(while: ==).count
-    let (wrong, missing) = (typed.dropLast(end), right.dropLast(end))
+    let wrong = typed.dropLast(end)
+    let missing = right.dropLast(end)
     let length = max(wrong.count, missing.count)
     return length <= 1 || length == 2 && (name.count >= 8 || wrong.reversed() == Array(missing))
   }

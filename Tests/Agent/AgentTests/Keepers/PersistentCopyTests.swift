@@ -40,6 +40,7 @@ struct PersistentCopyTests {
         try await VolumeDirectories(node.directory).keepingReserve {
           if lacksInodes { machine.freeInodes.replace(by: 55_000) }
           machine.isCrowded.replace(by: !lacksInodes)
+          // It stands for a transfer that only its cancellation ends.
           try await Task.sleep(for: .seconds(3600))
         }
       }
