@@ -9,6 +9,7 @@ from cluster import PAIR, Cluster
 from machines import Machine, wait_until
 from support.checks import expect, require, require_in_time
 from support.nodes import require_health
+from support.probe import WEB
 
 REPAIR_LIMIT = 60
 SAVE = "iptables-save >/root/rules.v4; (echo flush ruleset; nft list ruleset) >/root/rules.nft"
@@ -52,6 +53,14 @@ def kube_proxy(machine: Machine) -> str:
     return machine.shell("systemctl show --property MainPID muster-kube-proxy")
 
 
+def fix(machine: Machine, check: str) -> str:
+    """Returns the command that a check of the doctor prints."""
+    printed = machine.attempt(f"muster doctor --check {check}")[1]
+    match = re.search(r"fix: (.*)", printed)
+    assert match, printed
+    return match[1]
+
+
 @pytest.mark.shape(PAIR)
 @pytest.mark.parametrize("mode", WRITES)
 def test_foreign_writes(cluster: Cluster, mode: str) -> None:
@@ -88,18 +97,25 @@ def test_foreign_writes(cluster: Cluster, mode: str) -> None:
 @pytest.mark.shape(PAIR)
 def test_saved_firewall(cluster: Cluster) -> None:
     """The doctor names a saved ruleset that will not load, and a unit that has failed. Its cure works."""
-    worker = cluster.worker
+    server, worker = cluster.machines[0], cluster.worker
+    # A reused cluster may have the other mode, whose saved rules load.
+    cluster.type(server, "muster set kube-proxy.proxy-mode=iptables")
+    wait_until("kube-proxy's counters", lambda: "-m nfacct" in worker.shell("iptables-save"), seconds=60, pause=1)
     chain = "add chain inet own input { type filter hook input priority 10; }"
     worker.shell(f"nft 'add table inet own; {chain}; add rule inet own input tcp dport 23 drop'")
-    worker.shell("(echo flush ruleset; nft list ruleset) >/etc/nftables.conf; systemctl enable nftables; sync")
+    worker.shell("(echo flush ruleset; nft list ruleset) >/etc/nftables.conf; systemctl enable nftables")
+    worker.sync()
     expect("the doctor warns", worker, "muster doctor --check NET-09", "loads no rule of /etc/nftables.conf", code=1)
+    cleaning = fix(worker, "NET-09")
     worker.power_off()
     worker.boot()
-    doctor = "muster doctor --check NET-10"
-    expect("the doctor names the unit", worker, doctor, "nftables.service failed", code=1)
-    (cure,) = re.findall(r"fix: (.*)", worker.attempt(doctor)[1])
+    expect("the doctor names the unit", worker, "muster doctor --check NET-10", "nftables.service failed", code=1)
+    cure = fix(worker, "NET-10")
+    require("the cure begins with the command of the warning", cure.startswith(cleaning))
     cluster.type(worker, cure)
     expect("the operator's rule is back", worker, "nft list table inet own", "tcp dport 23 drop")
     expect("the file is clean", worker, "muster doctor --all --check NET-09", "no rules of Kubernetes")
-    cluster.wait_until_whole(cluster.machines[0])
+    # The cure has flushed the ruleset, and the server may not know of that yet.
+    expect("the worker forwards Services", worker, f"curl --silent --show-error --max-time 2 {WEB}", "web")
+    cluster.wait_until_whole(server)
     worker.shell("systemctl disable nftables; nft delete table inet own")

@@ -2,7 +2,7 @@
 
 import json
 
-from machines import DESK, LabError, Machine, wait_until
+from machines import DESK, PATIENCE, LabError, Machine, wait_until
 
 from support.walk import laws
 from support.walk.change_steps import any_setting
@@ -57,7 +57,8 @@ def set_without_server(world: World) -> None:
     cut_power(world, machine := world.random.choice(world.servers))
     world.endure(laws.POWER_CUT_LIMIT)
     host = f"r{world.random.randrange(10**6)}.test"
-    world.type(world.server(), f"muster set registry.{host}=http://{DESK}:5000")
+    # A rollout that waits for the server would never end.
+    world.type(world.server(), f"muster set registry.{host}=http://{DESK}:5000", limit=PATIENCE)
     world.away.clear()
     world.settle()
     search = f"find /var/lib/muster -path '*/registries/{host}/hosts.toml' | grep ."
