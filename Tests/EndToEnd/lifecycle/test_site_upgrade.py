@@ -1,4 +1,4 @@
-"""The sites of the last release serve through an upgrade, and keep their certificates."""
+"""The sites of the last release give the same answers through an upgrade, and keep their certificates."""
 
 import re
 import threading
@@ -8,22 +8,35 @@ from pathlib import Path
 
 import machines
 import pytest
-from authority import authority, visit
+from applications import ADDRESS
+from authority import ROOT_FILE, authority
 from cluster import Cluster, Shape, stock_desk
-from machines import FIND_LIBRARIES, Machine, run, wait_until
+from machines import FIND_LIBRARIES, LabError, Machine, run, wait_until
 from support.checks import expect, require
 from support.ingresses import CREATE, DAEMON_SET, NGINX
+from support.nodes import METRICS
 from support.packages import last_release_package
 
 ROLLOUT = "muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 4m"
 # Each page, with the status that a stranger gets.
-PAGES = {"shop.example.org": "200", "blog.example.org": "200", "blog.example.org/admin": "401"}
+PAGES = {
+    "https://shop.example.org": "200",
+    "https://blog.example.org": "200",
+    "https://blog.example.org/admin": "401",
+    "http://shop.example.org": "301",
+    "https://shop.example.org/docs": "503",
+    # A new cluster answers these differently. They need a strict prefix, a rank, and a denial in the class nginx.
+    "https://shop.example.org/docsify": "404",
+    "https://shop.example.org/a": "503",
+    "https://blog.example.org/vault": "403",
+}
+CURL = f"curl --silent --show-error --max-time 5 --cacert {ROOT_FILE} --capath /nowhere --connect-to ::{ADDRESS}:"
 desk = Machine("desk")
 
 
 def look(page: str) -> tuple[str, str]:
-    """Returns the status of a page, and the number of its certificate or else curl's error."""
-    _, output = desk.attempt(visit(page, "--no-fail --output /dev/null --write-out '=%{http_code} %{certs}'"))
+    """Returns the status of a page, and the number of its certificate or else curl's output."""
+    _, output = desk.attempt(f"{CURL} --output /dev/null --write-out '=%{{http_code}} %{{certs}}' {page}")
     serial = re.search(r"Serial Number:(\S+)", output)
     return re.findall(r"=(\d{3}) ", output)[0], serial[1] if serial else output
 
@@ -41,17 +54,35 @@ def watch(end: threading.Event, installing: threading.Event) -> Counter[tuple[st
     return seen
 
 
+def version_of(package: Path) -> str:
+    return run("dpkg-deb", "--field", package, "Version").strip()
+
+
+def expect_version(cluster: Cluster, version: str) -> None:
+    for machine in cluster.machines:
+        expect(f"the agent of {machine.name} runs {version}", machine, METRICS, f'version="{version}"')
+
+
 def create_sites(server: Machine) -> None:
     users = "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
     server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users)
-    password = f"{NGINX}/auth-type=basic {NGINX}/auth-secret=users"
+    password = f"{NGINX}/auth-type=basic {NGINX}/auth-secret"
     server.shell(
         f"""{CREATE} shop --rule 'shop.example.org/*=web:80,tls=shop-tls'
         {CREATE} blog --class nginx --rule 'blog.example.org/*=web:80,tls=blog-tls'
-        {CREATE} admin --class nginx --rule 'blog.example.org/admin*=web:80' {password}
+        {CREATE} admin --class nginx --rule 'blog.example.org/admin*=web:80' {password}=users
+        {CREATE} vault --class nginx --rule 'blog.example.org/vault*=web:80' {password}=gone
+        muster kubectl create service clusterip idle --tcp 80
+        {CREATE} idle --rule 'shop.example.org/a=idle:80' --rule 'shop.example.org/docs*=idle:80'
         muster set acme.email=me@example.org"""
     )
-    wait_until("the sites", lambda: all(look(page)[0] == status for page, status in PAGES.items()), pause=2)
+
+    def are_served() -> bool:
+        if (found := {page: look(page)[0] for page in PAGES}) != PAGES:
+            raise LabError(f"they answer: {found}")
+        return True
+
+    wait_until("the sites", are_served, pause=2)
     server.shell(ROLLOUT)
 
 
@@ -63,6 +94,7 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
         machine.shell(f"{FIND_LIBRARIES}; apt install --yes /shared/muster.deb")
         installing.clear()
         machine.shell("muster health --wait --timeout 3m")
+    expect_version(cluster, version_of(package))
     expect("the cluster keeps its ranks", first, "muster get ingress.ranks", "on")
     expect("and Traefik its strict prefixes", first, DAEMON_SET, "strictprefixmatching=true")
     first.shell(ROLLOUT)
@@ -73,14 +105,18 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
 
 @pytest.mark.usefixtures("lab")
 def test_site_upgrade(package: Path) -> None:
+    old = last_release_package()
+    assert version_of(old) != version_of(package), f"both packages have version {version_of(old)}"
     cluster = Cluster(lambda _: None, Shape(servers=("n1", "n2")))
     release = stock_desk()
-    machines.up([machine.name for machine in cluster.machines], last_release_package(), have_own_disks=True)
+    machines.up([machine.name for machine in cluster.machines], old, have_own_disks=True)
     cluster.form(release)
     cluster.wait_until_whole(cluster.machines[0])
+    expect_version(cluster, version_of(old))
     with authority(cluster, lifetime=90 * 86400), ThreadPoolExecutor() as pool:
         create_sites(cluster.machines[0])
         before = {(page, *look(page)) for page in PAGES}
+        require(f"the last release answers as expected: {before}", {each[:2] for each in before} == set(PAGES.items()))
         end = threading.Event()
         installing = threading.Event()
         visitors = pool.submit(watch, end, installing)
