@@ -7,6 +7,8 @@ import Raft
 struct AppendWatch: Sendable {
   /// A disk hangs once it has finished none of its jobs for so long.
   static let limit: Duration = .seconds(10)
+  /// The same for the installation of a snapshot, whose data is on the disk already.
+  static let snapshotLimit: Duration = .seconds(60)
   /// A disk is too slow once `slowWrites` writes in a row took at least `slowWrite` each. That
   /// lasts until a write is quicker, or for `memory` if there is none.
   static let slowWrite: Duration = .seconds(2)
@@ -59,7 +61,9 @@ struct AppendWatch: Sendable {
 
   /// Returns for how long the disk has hung; nil if it does not hang.
   func hangingTime(at now: Instant) -> Duration? {
-    waitingTime(at: now) >= Self.limit ? waitingTime(at: now) : nil
+    guard !unfinished.isEmpty else { return nil }
+    let time = now.elapsed(since: start)
+    return time >= (isInstalling ? Self.snapshotLimit : Self.limit) ? time : nil
   }
 
   func isTooSlow(at now: Instant) -> Bool {

@@ -73,6 +73,23 @@ struct DatastoreFitnessTests {
     #expect(!watch.isTooSlow(at: now + .seconds(60)))
   }
 
+  @Test("A snapshot may take longer than a write, but a disk can hang in it, too")
+  func hangingSnapshot() {
+    var (watch, now) = watch(after: [])
+    let ack = AppendAck(
+      term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 9, toSelf: [], positions: [])
+    let snapshot = Snapshot(index: 9, term: 1, configuration: Configuration())
+    let job = AppendJob(
+      entries: [], hardState: nil, snapshot: snapshot, mustSync: true, released: [], ack: ack)
+    watch.handedOut(job, at: now)
+    now += .seconds(59)
+    #expect(watch.hangingTime(at: now) == nil)
+    now += .seconds(1)
+    #expect(watch.hangingTime(at: now) == .seconds(60))
+    watch.finishedOldest(at: now)
+    #expect(watch.hangingTime(at: now) == nil)
+  }
+
   @Test("If all disks are slow, the leader stays and the quorum holds")
   func allSlow() {
     let bench = cluster([.slow, .slow, .slow], seconds: 15)
