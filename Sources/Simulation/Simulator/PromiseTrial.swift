@@ -50,10 +50,16 @@ struct PromiseTrial {
         since = world.now
       }
       let isMoving = observation == nil || world.truth.joint != nil
-      if world.now >= since + 12 * second + (isMoving ? 12 : 2) * phase.longestSync { return true }
+      if world.now >= since + 12 * second + (isMoving ? 12 : 2) * longestSync { return true }
       world.run(for: second)
     }
     return false
+  }
+
+  /// The longest time that a sync may take now, be it on a slow disk or in a troubled datastore.
+  private var longestSync: UInt64 {
+    let isTroubled = phase.members.contains { objects.has(.slowSyncs, $0.index) }
+    return phase.longestSync + (isTroubled ? DatastoreWorld.longestSlowSync : 0)
   }
 
   /// Returns whether a node is fit, by what the world did to it; nil if it is near the limit.

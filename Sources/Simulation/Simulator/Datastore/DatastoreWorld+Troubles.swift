@@ -16,6 +16,9 @@ enum DatastoreTrouble: CaseIterable {
 }
 
 extension DatastoreWorld {
+  /// The most that a sync takes with the trouble `slowSyncs`.
+  static let longestSlowSync: UInt64 = 4 * second
+
   func has(_ trouble: DatastoreTrouble, _ place: Int) -> Bool {
     nodes[place].trouble.map { $0.kind == trouble && now < $0.end } ?? false
   }
@@ -57,7 +60,7 @@ extension DatastoreWorld {
       if has(.failingSyncs, place) { end(place) } else { finish() }
     }
     let usual = dice.time(upTo: now < nodes[place].slowUntil ? 500 * millisecond : 3 * millisecond)
-    let time = has(.slowSyncs, place) ? dice.between(2 * second, 4 * second) : usual
+    let time = has(.slowSyncs, place) ? dice.between(2 * second, Self.longestSlowSync) : usual
     after(time + (world?.nodes[place].lastingSyncTime ?? 0), on: place, complete)
   }
 
