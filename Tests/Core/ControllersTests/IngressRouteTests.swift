@@ -212,4 +212,23 @@ extension ControllerBench {
     bench.host.state.currentRoutes = { routes.filter { $0.ingress != "shop/vault" } + [protected] }
     try await bench.wait(for: "its end") { bench.alerts.isEmpty }
   }
+
+  @Test("Lost client certificates fail health, whichever route of the host Traefik complains of")
+  func lostClientCertificates() async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    let annotations = ["router.tls.options": "shop-clients@kubernetescrd"]
+    let vault = Ingress("vault", hosts: ["b.io"]).with(annotations)
+    try bench.api.put(vault)
+    try bench.addTraefik()
+    bench.listIngressesAsRoutes()
+    let listed = try #require(bench.host.state.currentRoutes)
+    let complaint = "found different TLS options for routers, so using the default TLS options"
+    let other = TraefikRoute(
+      "Host(`b.io`) && PathPrefix(`/`)", on: "websecure", of: denial(of: vault),
+      ["error": [.string(complaint)]])
+    bench.host.state.currentRoutes = { try listed() + [other] }
+    bench.start()
+    try await bench.waitForAlert(with: "shop/vault is served without its client certificates")
+    #expect(bench.failsHealth)
+  }
 }

@@ -71,10 +71,7 @@ struct TraefikVerdict {
     of ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass
   ) -> IngressProblem? {
     let routes = traefik.settledRoutes(of: ingress) ?? []
-    let complaints: [String] = routes.flatMap(\.errors)
-    if ingress.hasTLSOptions(with: provider),
-      let error = complaints.first(where: { $0.contains("default TLS options") })
-    {
+    if ingress.hasTLSOptions(with: provider), let error = tlsConflict(among: routes) {
       return IngressProblem(
         of: ingress,
         "is served without its client certificates or TLS options. Traefik says: \(error)",
@@ -93,6 +90,19 @@ struct TraefikVerdict {
     return IngressProblem(
       of: ingress, "is served without its password\(words ?? "")",
       fix: "create its auth-secret, or correct it: \(edit)")
+  }
+
+  /// Returns Traefik's complaint that the routes of a host differ in their TLS options. Before
+  /// version 3.7.5, it tells only one of the routes with the same options, which may be a denial.
+  private func tlsConflict(among routes: [TraefikRoute]) -> String? {
+    func complaint(_ route: TraefikRoute) -> String? {
+      route.errors.first { $0.contains("default TLS options") }
+    }
+    let hosts = Set(routes.flatMap { $0.arguments(of: "Host") })
+    let neighbours = (traefik.latest ?? []).filter {
+      complaint($0) != nil && !hosts.isDisjoint(with: $0.arguments(of: "Host"))
+    }
+    return (routes + neighbours).compactMap(complaint).first
   }
 
   /// The provider for nginx names the middlewares that it makes after their purposes.
