@@ -24,8 +24,7 @@ struct ServiceRulesKeeper: Keeper {
   /// The tables at the last pass, and the kube-proxy that ran then.
   private var last: (process: Int32, tables: ServiceTables?)?
   private var pacing = RepairPacing()
-  /// A boot loads the firewall before the first pass.
-  private var mayHaveUnreadableChains = true
+  private var mayHaveUnreadableChains = false
   /// Until when the next process is expected.
   private var endOfRestart = Instant.zero
 
@@ -48,6 +47,8 @@ struct ServiceRulesKeeper: Keeper {
     let before = last?.process == process ? last?.tables : nil
     let isReloaded = before.map { tables?.wereReloaded(since: $0) == true } ?? false
     let isDue = pacing.isDue(isFailing: shared.hasDeadService, at: pass.clock.now)
+    // A reload before the first pass of a process, as at a boot, goes unseen.
+    if last?.process != process { mayHaveUnreadableChains = true }
     last = (process, tables)
     var cause: String? =
       isDue ? "a Service does not answer" : isReloaded ? "the firewall was reloaded" : nil
