@@ -61,7 +61,7 @@ final class LastingFaultPhase {
 
   /// Ends what the workload has left that would change the roles at a time of its own.
   private func resetPolicy() {
-    let delay = UInt32(world.options.damping / millisecond)
+    let delay = max(UInt32(world.options.damping / millisecond), Policy.allowedDelays.lowerBound)
     let voters: UInt32 = objects.dice.chance(percent: 80) ? 3 : 5
     carryOut(.changePolicy(PolicyChanged(voters: voters, suspectAfter: delay, recoverAfter: delay)))
     for member in world.truth.nodes where member.maintenance != nil {
