@@ -144,6 +144,7 @@ package struct MachineFencer: NodeOperation {
     return "\(member.name) is fenced, and its pods start elsewhere"
       + (claims.isEmpty ? "" : ", but for those of \(shortList(claims)), whose data is only there")
       + ". When it is switched on again, it comes back by itself.\n"
+      + (claims.isEmpty ? "" : "For which of those claims muster restores, see: muster status\n")
   }
 
   /// Looks for a machine until it has been silent for long enough, and returns for how long.

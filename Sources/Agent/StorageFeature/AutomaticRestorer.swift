@@ -13,24 +13,16 @@ import VolumeRules
 /// Begins the restores that claims ask for with muster/restore-after, once their machine is fenced.
 /// They are planned and carried out like those of `muster volume restore`.
 struct AutomaticRestorer: Keeper, FeatureOperation {
-  /// The attempts for one group in one outage.
-  private struct Attempts {
-    var count = 0
-    var next = Instant.zero
-    /// Why the last one did not begin.
-    var problem: String?
-  }
-
   private static let lookInterval = Duration.seconds(1)
-  /// The pause after an attempt doubles from the first to the second.
-  private static let retryPauses = Duration.seconds(10)...Duration.seconds(300)
 
   let condition: ConditionID = "automatic-restore"
   let duty = "restore the volumes of machines that are off"
   let longestPass = Duration.seconds(900)
   let agent: any NodeAccess
   /// By claims.
-  private var attempts: [[String]: Attempts] = [:]
+  private var attempts: [[String]: RestoreAttempts] = [:]
+  /// Why the last try did not begin, likewise.
+  private var problems: [[String]: String] = [:]
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -38,36 +30,64 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
     pass.again(after: Self.lookInterval)
     let node = try agent.controlPlane("restore volumes")
     let cluster = await node.cluster()
-    guard cluster.setup.failover.outages.values.contains(where: { $0.fence != nil }),
-      await node.isLeading()
-    else { return attempts = [:] }
+    let hasFence = cluster.setup.failover.outages.values.contains { $0.fence != nil }
+    guard hasFence || !attempts.isEmpty, await node.isLeading() else {
+      attempts = [:]
+      problems = [:]
+      return
+    }
     let restores = node.observation?.currentObjects.automaticRestores(in: cluster, at: .now) ?? []
-    for restore in restores where restore.step == .restore {
-      var own = attempts[restore.claims] ?? Attempts()
-      if pass.clock.now >= own.next {
-        var pause = Self.retryPauses.lowerBound * (1 << min(own.count, 8))
-        own.problem = nil
-        do { try await begin(restore) } catch {
-          own.problem = "\(error)"
+    for restore in restores {
+      let claims = restore.claims
+      var own = attempts[claims] ?? RestoreAttempts()
+      if let action = own.next(for: restore, at: pass.clock.now) {
+        problems[claims] = nil
+        do { try await begin(action, restore, refusal: own.refusal) } catch {
+          problems[claims] = "\(error)"
           // A dead machine may have run the API server that answered until now.
-          if error.exitStatus != .refused { pause = Self.retryPauses.lowerBound }
+          if error.exitStatus != .refused { own.retrySoon(after: pass.clock.now) }
         }
-        own.count += 1
-        own.next = pass.clock.now + min(pause, Self.retryPauses.upperBound)
-        attempts[restore.claims] = own
       }
+      attempts[claims] = own.count > 0 ? own : nil
+      if own.count == 0 { problems[claims] = nil }
       let failure = cluster.setup.volumes.placements[restore.volumes[0].fullName]?.value.problem
-      if let problem = own.problem ?? (own.count > 1 ? failure : nil), !problem.isEmpty {
-        pass.report(alert(about: restore.claims, problem))
+      if let refusal = own.refusal {
+        pass.report(alert(aboutUnplaced: restore, refusal))
+      } else if restore.step == .restore,
+        let problem = problems[claims] ?? (own.count > 1 ? failure : nil), !problem.isEmpty
+      {
+        pass.report(alert(about: claims, problem))
       }
     }
   }
 
-  private func begin(_ restore: AutomaticRestore) async throws {
+  private func begin(
+    _ action: RestoreAttempts.Action, _ restore: AutomaticRestore, refusal: String?
+  ) async throws {
+    switch action {
+    case .restore(let node): try await begin(restore, on: node)
+    case .move(let node):
+      let reason = VolumeEvent.recordable(refusal ?? "")
+      for plan in try await plans(to: .move, restore, on: node).plans {
+        try await agent.append(
+          .volume(.moving(plan.transfer)), actor: settings.name, reason: reason)
+      }
+    }
+  }
+
+  private func plans(to action: VolumeChange.Action, _ restore: AutomaticRestore, on node: String)
+    async throws -> (plans: [TransferPlanner.PlannedTransfer], cluster: Cluster)
+  {
     let cluster = try await agent.confirmed(to: "restore volumes").cluster
     let planner = TransferPlanner(agent)
-    let change = VolumeChange(.restore, claims: restore.claims)
-    let plans = try await planner.plans(for: change, planner.check(restore.claims, in: cluster))
+    var change = VolumeChange(action, claims: restore.claims)
+    change.node = node
+    let check = try await planner.check(restore.claims, in: cluster)
+    return (try await planner.plans(for: change, check), cluster)
+  }
+
+  private func begin(_ restore: AutomaticRestore, on node: String) async throws {
+    let (plans, cluster) = try await plans(to: .restore, restore, on: node)
     let backups = plans.compactMap(\.backup)
     if let objection = restore.objection(to: backups) { throw Failure(objection, .refused) }
     let reason = restore.reason(for: backups, in: cluster)
@@ -76,6 +96,15 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
       try await agent.append(.volume(.moving(transfer)), actor: settings.name, reason: reason)
     }
     logger.notice("\(shortList(restore.claims)) is being restored, since \(reason)")
+  }
+
+  private func alert(aboutUnplaced restore: AutomaticRestore, _ refusal: String) -> Alert {
+    Alert(
+      condition, of: restore.claims[0],
+      text: "muster has restored \(shortList(restore.claims)), but "
+        + VolumeEvent.recordable(refusal),
+      fix: "remove that cause on \(restore.member.name), or choose another node: muster volume "
+        + "move \(restore.claims.joined(separator: " ")) NODE")
   }
 
   private func alert(about claims: [String], _ reason: String) -> Alert {

@@ -16,6 +16,8 @@ struct TransferCanceller: FeatureOperation {
   let change: VolumeChange
   let actor: String
 
+  private var problem: String { actor + VolumePlacement.cancelled }
+
   func run(_ report: ProgressHandler) async throws {
     let (node, cluster) = try await agent.confirmed(to: "change volumes")
     let all = cluster.setup.volumes.transfers.values.sorted { $0.index < $1.index }
@@ -60,7 +62,7 @@ struct TransferCanceller: FeatureOperation {
         throw Failure(
           "it is too late: the folders are being put in place. See: muster status", .refused)
       }
-      guard let step = state.failure(of: group.id, because: "\(actor) cancelled it") else { return }
+      guard let step = state.failure(of: group.id, because: problem) else { return }
       do {
         return try await agent.append(.volume(.advanced(step)), actor: actor, reason: change.reason)
       } catch let error as APIError where error.code == .setupRefused {
@@ -77,7 +79,7 @@ struct TransferCanceller: FeatureOperation {
         "the object of \(transfer.value.claim) is being replaced. Repeat the command in a moment; "
           + "if that stays, see: muster status", .timedOut)
     }
-    let end = cluster.setup.volumes.end(of: transfer, in: cluster, problem: "\(actor) cancelled it")
+    let end = cluster.setup.volumes.end(of: transfer, in: cluster, problem: problem)
     try await agent.append(.volume(end), actor: actor, reason: change.reason)
   }
 }

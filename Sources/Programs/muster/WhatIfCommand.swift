@@ -64,7 +64,9 @@ struct WhatIfCommand: AsyncParsableCommand {
           "WARNING: the agent does not say whether \(node) has volumes: \(error)")
       }
       if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
-      if let stake = await reader.stake(on: node) { finding.steps.append(stake) }
+      guard let stake = await reader.stake(on: node) else { continue }
+      let isVoid = finding.losesQuorum && stake.contains("muster restores")
+      finding.steps.append(isVoid ? "\(stake), but only once there is a quorum again" : stake)
     }
     if moment.at == nil, let (verb, nodes) = change.drains {
       for node in nodes {

@@ -175,9 +175,8 @@ extension ControllerBench {
   @Test("waits for its time and for a fence, and what-if says so before")
   func steps() throws {
     bench.pass(40)
-    #expect(
-      try bench.list().stake(on: "n2")?.hasSuffix(
-        "; muster restores shop/a and shop/b by itself after 30s and a fence") == true)
+    let promise = "; muster restores shop/a and shop/b by itself after 30s and a fence, without "
+    #expect(try bench.list().stake(on: "n2")?.hasSuffix(promise + "the last 40 seconds") == true)
     #expect(try restore().step == .nothing)
     try die()
     #expect(try restore().step == .wait)
@@ -192,6 +191,7 @@ extension ControllerBench {
     "stays where it is in any doubt",
     arguments: [
       "lacks", "live", "older than", "one moment", "own disk", "most nodes", "can take", "0.7.0",
+      "no pod",
     ])
   func doubt(word: String) throws {
     switch word {
@@ -201,6 +201,7 @@ extension ControllerBench {
     case "one moment": try save { $0.time = $0.time - .seconds(5) }
     case "own disk": try save { $0.sharesDisk = true }
     case "most nodes": try die(3)
+    case "no pod": try bench.api.edit(Pod.self, "shop/db") { $0.status.phase = "Succeeded" }
     case "can take":
       for name in ["n1", "n3"] {
         try bench.api.edit(Node.self, name) { $0.spec.unschedulable = true }
@@ -211,7 +212,8 @@ extension ControllerBench {
     try die()
     bench.pass(60)
     try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
-    guard case .hold(let obstacle) = try restore().step else {
+    let all = try bench.objects().automaticRestores(in: bench.host.cluster(), at: bench.clock.wall)
+    guard case .hold(let obstacle) = all.first?.step else {
       Issue.record("muster goes on")
       return
     }
@@ -234,6 +236,51 @@ extension ControllerBench {
     #expect(isAllowed(.arrived))
     try bench.host.record(.failover(.up(NodeID(2), fence: 0)))
     #expect(!isAllowed(.arrived) && isAllowed(.failed))
+    // A removal ends an outage, too.
+    bench.host.state.members.remove(at: 1)
+    #expect(isAllowed(.arrived))
+  }
+
+  private func fence() throws {
+    try die()
+    bench.pass(60)
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+  }
+
+  @Test("stays cancelled for the rest of that outage")
+  func cancelled() throws {
+    try fence()
+    let placement = VolumePlacement(
+      volume: "pvc-a", node: "n2", after: 8, formerNodes: [], problem: "root cancelled it")
+    try bench.host.record(.volume(.placed(placement)))
+    #expect(try restore().step == .hold(.init(reason: "its restore was cancelled")))
+  }
+
+  @Test("is tried on each node in turn, with pauses that grow only after that")
+  func nodesInTurn() throws {
+    try fence()
+    let restore = try restore()
+    var attempts = RestoreAttempts()
+    let tries = (0..<70).compactMap { second in
+      attempts.next(for: restore, at: .zero + .seconds(second)).map { (second, $0) }
+    }
+    #expect(tries.map(\.0) == [0, 10, 20, 40, 60])
+    #expect(tries.map(\.1) == ["n1", "n3", "n1", "n3", "n1"].map { .restore(on: $0) })
+  }
+
+  @Test("is an alert beforehand if its pod can run on no other node, but not during a cordon")
+  func tiedPod() async throws {
+    for name in ["n1", "n3"] {
+      try bench.api.edit(Node.self, name) { $0.spec.unschedulable = true }
+    }
+    bench.start()
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+    for name in ["n1", "n3"] {
+      try bench.api.edit(Node.self, name) { $0.spec.unschedulable = false }
+    }
+    try bench.api.edit(Pod.self, "shop/db") { $0.metadata.ownerReferences = [] }
+    try await bench.waitForAlert(with: "would not restore shop/a", "has no controller")
   }
 
   @Test("is an alert if an annotation cannot take effect")

@@ -47,6 +47,9 @@ package struct VolumeTransfer: Hashable, Sendable {
 
 /// Where a volume is after a transfer.
 package struct VolumePlacement: Hashable, Sendable {
+  /// What follows the operator's name in the problem of a cancelled transfer. It is frozen.
+  package static let cancelled: String = " cancelled it"
+
   package var volume: String
   package var node: String
   /// The index of the transfer.
@@ -119,12 +122,13 @@ package enum VolumeEvent: Hashable, Sendable {
     }
   }
 
-  /// Whether it only tells of a successful backup of claims with an interval of their own.
+  /// Whether it only tells of successful backups of claims with an interval of their own, or that
+  /// backups still run.
   package var isRoutine: Bool {
     switch self {
     case .backupBegun(let start): start.isFrequent
     case .backupEnded(let outcome):
-      !outcome.saved.isEmpty
+      (!outcome.saved.isEmpty || !outcome.unfinished.isEmpty && outcome.problems.isEmpty)
         && outcome.saved.allSatisfy { $0.isClaimSaved && $0.kind == .consistent && $0.loss.isEmpty }
     case .moving, .advanced, .placed: false
     }
@@ -211,8 +215,11 @@ package struct VolumeState: Hashable, Sendable {
 extension KubernetesSetup {
   /// Returns whether muster began a restore by itself, and the volume's machine has been up since.
   /// That machine has the later writes, so the restore must not take effect.
-  package func isOvertaken(_ transfer: VolumeTransfer) -> Bool {
-    guard let index = transfer.outage else { return false }
+  package func isOvertaken(_ transfer: VolumeTransfer, in cluster: Cluster) -> Bool {
+    // A removal ends the outage, too, and a later member may have the same name.
+    guard let index = transfer.outage, let home = cluster.node(named: transfer.from),
+      home.isActive, home.joinIndex < index
+    else { return false }
     return !failover.outages.values.contains { $0.index == index }
   }
 
@@ -228,7 +235,7 @@ extension KubernetesSetup {
         volumes.transfers.values.map(\.value).filter { $0.group?.id == step.group }
       case .advanced, .placed, .backupBegun, .backupEnded: []
       }
-    if let overtaken = transfers.first(where: isOvertaken) {
+    if let overtaken = transfers.first(where: { isOvertaken($0, in: cluster) }) {
       throw .setupRefused("\(overtaken.from) has come back meanwhile")
     }
   }

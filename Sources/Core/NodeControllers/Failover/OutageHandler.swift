@@ -18,7 +18,9 @@ struct OutageHandler: Sendable {
   private static let evictionTimeout = Duration.seconds(10)
 
   private let member: Member
-  private let graceEnd: Instant
+  /// When this node learned of the outage.
+  private let start: Instant
+  private var graceEnd: Instant { start + OutageWatch.grace }
   /// Whether neither a pod nor an EndpointSlice leads to the machine any more.
   private var isDiverted = false
   /// The last round of deletions, with the uids of its pods.
@@ -29,7 +31,7 @@ struct OutageHandler: Sendable {
 
   init(to member: Member, at now: Instant) {
     self.member = member
-    graceEnd = now + OutageWatch.grace
+    start = now
   }
 
   mutating func plan(_ outage: Outage, _ pass: inout ControllerPass) {
@@ -167,8 +169,12 @@ struct OutageHandler: Sendable {
     guard !waiting.isEmpty else { return }
 
     var text = waiting.joined(separator: ", and ") + " until \(member.name) is known to be off"
-    // A machine that is only rebooting gets the time that its claims allow.
-    if mayRunHook, !pods.isEmpty || restores.contains(where: { $0.step == .fence }) {
+    // A machine that is only rebooting gets the time that its claims allow. That time does not run
+    // without a quorum: machines that lost their power together come back one after the other.
+    let isOverdue = restores.contains {
+      $0.step == .fence && pass.hasPassed(start + max(.zero, $0.delay - OutageWatch.downAfter))
+    }
+    if mayRunHook, !pods.isEmpty || isOverdue {
       let errand = Errand.switchOff(member.id, outage: outage.index)
       switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
       case .switchedOff:

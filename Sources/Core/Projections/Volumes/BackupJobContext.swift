@@ -17,6 +17,8 @@ package struct BackupJobContext: Codable, Sendable {
   package var isThinningDue: Bool = true
   /// By the names of the volumes; nil under a leader before release 0.6.0.
   package var shapes: [String: ClaimShape]?
+  /// The repositories in which a machine that is off may have left locks; nil before release 0.7.0.
+  package var abandoned: [String]?
   /// For each repository, the round of the newest backup that it must have.
   private var rounds: [String: UInt64] = [:]
   /// For each repository, the day of its last check, since 1970.
@@ -25,7 +27,7 @@ package struct BackupJobContext: Codable, Sendable {
   private enum CodingKeys: String, CodingKey {
     case order
     case milliseconds = "time"
-    case retention, isThinningDue, shapes, rounds, checkedDays
+    case retention, isThinningDue, shapes, abandoned, rounds, checkedDays
   }
 
   /// The leader's time. No other clock dates a backup.
@@ -43,6 +45,11 @@ package struct BackupJobContext: Codable, Sendable {
       // Only a node that checks its backups also notes their rounds at the target.
       rounds[data.name] = data.checked == nil ? 0 : data.round
       checkedDays[data.name] = data.checked.map { Self.day(of: $0) }
+    }
+    let fenced = setup.failover.outages.filter { $0.value.fence != nil }.keys.map(cluster.name(of:))
+    abandoned = names.filter { name in
+      let former = setup.volumes.placements[name]?.value.formerNodes ?? []
+      return setup.isReplacedSinceBackup(name) && former.contains(where: fenced.contains)
     }
     // A restore may have met damage in a share that is not due for weeks, so all are read.
     for name in setup.failedReads.keys where names.contains(name) {

@@ -180,7 +180,12 @@ struct BackupController: Controller {
         return
       }
       start.regular = regular
-      start.isFrequent = !behind.isEmpty && !behind.contains(where: dueBackups.isBehind)
+      let late = jobs.filter { $0.result != nil }
+      let isOnlyCollecting = late.allSatisfy { job in
+        job.names.contains { dueBackups.schedule.asked[$0] != nil }
+      }
+      start.isFrequent =
+        behind.isEmpty ? isOnlyCollecting : !behind.contains(where: dueBackups.isBehind)
       start.retried = Set(behind.map(dueBackups.node)).subtracting([RoundOutcome.ofCluster])
         .sorted()
     }

@@ -1,6 +1,7 @@
 // What is wrong with the backups.
 
 import Basics
+import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText
@@ -63,11 +64,13 @@ extension DueBackups {
     return failedReads.sorted { $0.key < $1.key }.compactMap { name, failure in
       let isSaved = volumes[name] != nil
       guard isSaved || unchecked.contains(name) else { return nil }
+      let away = volumes[name].flatMap { setup.isDown($0.member) ? $0 : nil }
       return Alert(
         "backup-loss", of: name,
         text: "a restore could not read the backups of \(isSaved ? title(of: name) : name): "
           + failure.value,
-        fix: "wait while muster reads all of them, and repairs what it can")
+        fix: away.map { "try again: muster volume restore \($0.claim.fullName)" }
+          ?? "wait while muster reads all of them, and repairs what it can")
     }
   }
 

@@ -73,8 +73,11 @@ struct DueBackups {
   }
 
   /// Returns whether a backup keeps failing. A target that is away gets more tries than a bad disk.
+  /// A claim that has asked for shorter pauses between its backups never gets the long one.
   func hasLastingFault(_ name: String) -> Bool {
-    guard let backup = unfinished[name] else { return false }
+    guard let backup = unfinished[name],
+      schedule.asked[name] ?? Self.longRetryPause >= Self.longRetryPause
+    else { return false }
     let doesTargetWork =
       unfinished[SavedData.cluster] == nil || setup.savedRound(of: name) == backup.round
     return backup.failures > (doesTargetWork ? 1 : 5)

@@ -46,6 +46,12 @@ package struct AutomaticRestore: Sendable {
   package private(set) var loss = Duration.zero
   /// The index of the machine's outage; nil if it is up.
   package let outage: UInt64?
+  /// Whether the claims are being moved or restored.
+  let isUnderWay: Bool
+  /// Whether the pods have a node.
+  let arrival: VolumeArrival
+  /// The names of the other nodes that may take the claims, the best first.
+  let targets: [String]
   /// The round of the backups that the log names.
   private let round: UInt64
 
@@ -59,6 +65,11 @@ package struct AutomaticRestore: Sendable {
     self.member = member
     self.outage = outage?.index
     round = volumes.map { setup.savedRound(of: $0.fullName) }.min() ?? 0
+    isUnderWay = volumes.contains { setup.volumes.transfers[$0.fullName] != nil }
+    arrival = facts.arrival(of: volumes)
+    // `requirePlace` reports why there are none.
+    let able = (try? facts.check(volumes.map(\.claim)))?.targets(except: member.name) ?? []
+    targets = able.filter { !$0.record.precedesAutomaticRestores }.map(\.name)
     let claims = volumes.compactMap { facts.claims[$0.claim] }
     delay = claims.compactMap(DurationAnnotation.restoreAfter.value).max() ?? .zero
     if let saved = volumes.compactMap({ facts.schedule.savedTime(of: $0.fullName) }).min() {
@@ -72,9 +83,7 @@ package struct AutomaticRestore: Sendable {
     } catch {
       obstacle = error
     }
-    guard let outage, volumes.allSatisfy({ setup.volumes.transfers[$0.fullName] == nil }) else {
-      return
-    }
+    guard let outage, !isUnderWay else { return }
     if let obstacle {
       step = .hold(obstacle)
     } else if facts.now - outage.since < delay {
@@ -95,6 +104,9 @@ package struct AutomaticRestore: Sendable {
     }
     if let deleted = claims.first(where: \.metadata.isEnding) {
       throw Obstacle(reason: "\(deleted.fullName) was deleted")
+    }
+    if let outage, volumes.contains(where: { facts.wasCancelled($0, after: outage) }) {
+      throw Obstacle(reason: "its restore was cancelled")
     }
     guard facts.cluster.setup.failsOver else {
       throw Obstacle(reason: "failover is off", fix: "muster set failover=on")
@@ -117,7 +129,9 @@ package struct AutomaticRestore: Sendable {
         throw Obstacle(reason: "the backup of \(volume.claim) was taken live")
       }
       guard !saved.sharesDisk else {
-        throw Obstacle(reason: "the backups of \(volume.claim) are on its own disk")
+        throw Obstacle(
+          reason: "the backups of \(volume.claim) are on its own disk",
+          fix: "muster set backup.to=TARGET")
       }
       guard setup.failedReads[name] == nil else {
         throw Obstacle(reason: "a restore could not read the backups of \(volume.claim)")
@@ -140,23 +154,46 @@ package struct AutomaticRestore: Sendable {
     guard !OutageWatch.mayBeAway(member.id, in: cluster) else {
       throw Obstacle(reason: "\(member.name) is in maintenance, or being rebooted")
     }
-    guard outage != nil || cluster.voters.count > 2 || !cluster.voters.contains(member.id) else {
-      throw Obstacle(reason: "the cluster has no quorum without \(member.name)")
+    let needed = cluster.voters.count / 2 + 1
+    let others = cluster.nodes(.voter).filter { $0.id != member.id }
+    let keepsQuorum =
+      !cluster.voters.contains(member.id) || others.count { !cluster.setup.isDown($0) } >= needed
+    guard outage != nil || keepsQuorum else {
+      throw Obstacle(
+        reason: "the cluster has no quorum without \(member.name)",
+        fix: others.count < needed ? "join servers until there are three: muster add-node" : nil)
     }
     let watched = cluster.nodes.filter(OutageWatch.watches)
     let down = watched.count { $0.id == member.id || cluster.setup.isDown($0) }
     guard down == 1 || 2 * down <= watched.count else {
       throw Obstacle(reason: "most nodes are down, so the network may be the cause")
     }
-    let target: Member
-    do {
-      target = try facts.check(claims).bestTarget(except: member.name)
-    } catch {
-      throw Obstacle(reason: "no other node can take it (\(error.reason))")
+    let check: TransferCheck
+    do { check = try facts.check(claims) } catch { throw Obstacle(reason: error.reason) }
+    try requireMovablePods(check)
+  }
+
+  private func requireMovablePods(_ check: TransferCheck) throws(Obstacle) {
+    // An ordered StatefulSet makes its later pods only once the earlier ones are ready.
+    guard !check.pods.isEmpty else {
+      throw Obstacle(reason: "no pod uses it now, so it is not known where it is needed")
     }
-    if let old = (cluster.controlPlane + [target]).first(where: \.record.precedesAutomaticRestores)
-    {
-      throw Obstacle(reason: "\(old.name) needs muster 0.7.0")
+    let byHand = "or remove \(DurationAnnotation.restoreAfter.key) from the claim"
+    if let pod = check.pods.first(where: \.writesToMachine) {
+      throw Obstacle(
+        reason: "the pod \(pod.fullName) also writes to a hostPath of \(member.name)",
+        fix: "give it a claim instead, mount that path read-only, \(byHand)")
+    }
+    let best: Member
+    do { best = try check.bestTarget(except: member.name) } catch {
+      throw Obstacle(
+        reason: "no other node can take it (\(error.reason))",
+        fix: check.areOthersOpen(than: member.name) ? "let its pod run elsewhere, \(byHand)" : nil)
+    }
+    let needed = check.cluster.controlPlane + (targets.isEmpty ? [best] : [])
+    if let old = needed.first(where: \.record.precedesAutomaticRestores) {
+      throw Obstacle(
+        reason: "\(old.name) needs muster 0.7.0", fix: "upgrade muster on \(old.name)")
     }
   }
 
@@ -180,7 +217,7 @@ package struct AutomaticRestore: Sendable {
     let lost = death.flatMap { death in later.map { max(.zero, death - $0) } } ?? loss
     return
       "\(member.name) is fenced. Up to \(lost.wholeSeconds + 1) seconds of writes before it went "
-      + "silent are lost; if it returns, its folder with them goes to its trash"
+      + "silent are lost, and any later ones; if it returns, its folder goes to its trash"
   }
 }
 

@@ -42,6 +42,16 @@ struct RestoreFacts {
     try TransferCheck(claims: claims, in: cluster, volumes: volumes, nodes: nodes, pods: pods)
   }
 
+  /// Returns whether an operator has ended the last transfer of a volume, later than an index.
+  func wasCancelled(_ volume: PersistentVolume, after index: UInt64) -> Bool {
+    guard let placement = cluster.setup.volumes.placements[volume.fullName] else { return false }
+    return placement.index > index && placement.value.problem.hasSuffix(VolumePlacement.cancelled)
+  }
+
+  func arrival(of own: [PersistentVolume]) -> VolumeArrival {
+    VolumeArrival(of: own.map(\.fullName), among: own, claims, pods, earlier: 1)
+  }
+
   /// One for each group of volumes in which a claim asks for it. The groups are those of backups.
   var restores: [AutomaticRestore] {
     let own = volumes.filter {

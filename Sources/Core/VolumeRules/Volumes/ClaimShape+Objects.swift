@@ -19,9 +19,13 @@ extension ClaimShape {
       reclaimPolicy: volume.spec.persistentVolumeReclaimPolicy)
     guard let metadata = claim?.metadata else { return }
     labels = Self.limited(metadata.labels)
+    let durations = [DurationAnnotation.backupEvery, .restoreAfter].filter { annotation in
+      claim.flatMap(annotation.value) != nil
+    }
     annotations = Self.limited(
       metadata.annotations.filter { key, value in
         Self.annotationPrefixes.contains(where: key.hasPrefix)
+          || durations.contains { $0.key == key }
           || key == PersistentVolumeClaim.backupAnnotation && value == "live"
       })
   }

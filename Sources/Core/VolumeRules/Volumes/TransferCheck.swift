@@ -21,7 +21,7 @@ package struct TransferCheck: Sendable {
   private let nodes: [Node]
   private let all: [PersistentVolume]
   /// The pods that use one of the volumes, or wait for it.
-  private let pods: [Pod]
+  let pods: [Pod]
 
   /// - Parameters:
   ///   - claims: full names.
@@ -128,19 +128,33 @@ package struct TransferCheck: Sendable {
   package func bestTarget(except excluded: String? = nil, isForced: Bool = false) throws(Obstacle)
     -> Member
   {
-    let counts = Dictionary(grouping: all) { $0.node(in: cluster) }.mapValues(\.count)
-    let names = cluster.nodes.filter { $0.isActive && $0.runs(.kubelet) && $0.name != excluded }
-      .sorted {
-        ($0.maintenance == nil ? 0 : 1, counts[$0.name] ?? 0) < (
-          $1.maintenance == nil ? 0 : 1, counts[$1.name] ?? 0
-        )
-      }
-      .map(\.name)
     var first: Obstacle?
-    for name in names {
+    for name in candidates(except: excluded) {
       do { return try target(named: name, isForced: isForced) } catch { first = first ?? error }
     }
     throw first ?? Obstacle(description: "no other node runs pods. Add one: muster add-node")
+  }
+
+  /// Returns all nodes that can take these volumes, in the order of `bestTarget`.
+  func targets(except excluded: String) -> [Member] {
+    candidates(except: excluded).compactMap { try? target(named: $0, isForced: false) }
+  }
+
+  /// Returns whether all other nodes take new pods, so that only the pods can be an obstacle.
+  func areOthersOpen(than excluded: String) -> Bool {
+    candidates(except: excluded).allSatisfy { name in
+      nodes.contains { $0.fullName == name && $0.isReady && !$0.spec.unschedulable }
+        && Member.named(name, in: cluster).map(cluster.setup.isDown) == false
+    }
+  }
+
+  private func candidates(except excluded: String?) -> [String] {
+    let counts = Dictionary(grouping: all) { $0.node(in: cluster) }.mapValues(\.count)
+    func rank(_ member: Member) -> (Int, Int) {
+      (member.maintenance == nil ? 0 : 1, counts[member.name] ?? 0)
+    }
+    return cluster.nodes.filter { $0.isActive && $0.runs(.kubelet) && $0.name != excluded }
+      .sorted { rank($0) < rank($1) }.map(\.name)
   }
 
   private func harm(on node: Node) -> String? {

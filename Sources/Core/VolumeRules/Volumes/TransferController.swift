@@ -110,6 +110,12 @@ struct TransferController: Controller {
     if groupProgress.stage != .installing, let deleted = bound.first(where: \.1.metadata.isEnding) {
       return groupProgress.fail("\(deleted.1.fullName) was deleted", &pass)
     }
+    let consent = DurationAnnotation.restoreAfter
+    if last.value.outage != nil,
+      let claim = bound.map(\.1).first(where: { consent.value(in: $0) == nil })
+    {
+      return groupProgress.fail("\(claim.fullName) has lost \(consent.key)", &pass)
+    }
     if bound.count < group.size, groupProgress.stage != .installing {
       guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
       let isWhole = members.count == group.size

@@ -29,7 +29,7 @@ struct TransferGroupProgress {
 
   /// Returns why it cannot go on; nil if it can, or has to wait.
   func obstacle(in cluster: Cluster) -> String? {
-    if let overtaken = transfers.first(where: cluster.setup.isOvertaken) {
+    if let overtaken = transfers.first(where: { cluster.setup.isOvertaken($0, in: cluster) }) {
       return "\(overtaken.from) has come back with the later writes"
     }
     var nodes = transfers.map(\.to)

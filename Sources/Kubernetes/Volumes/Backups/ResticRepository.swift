@@ -133,6 +133,11 @@ package struct ResticRepository: Sendable {
     return try await command()
   }
 
+  /// Call this only if the one other machine that has written here is known to be off.
+  func removeAllLocks() async throws {
+    try check(try await run(["unlock", "--remove-all"], limit: Self.listLimit))
+  }
+
   // MARK: The program
 
   private var usesSSH: Bool { !target.isBucket && !target.isDirectory }

@@ -36,7 +36,11 @@ struct VerifiedBackup {
   {
     try await repository.requireSharedDirectory()
     let listed = try await repository.listing()
-    if listed == nil { try await repository.create() }
+    if listed == nil {
+      try await repository.create()
+    } else if context.abandoned?.contains(repository.name) == true {
+      try await repository.removeAllLocks()
+    }
     self.repository = repository
     self.cluster = cluster
     self.context = context

@@ -9,6 +9,8 @@ struct VolumeObjects {
   private var classes = ObjectList<StorageClass>()
   private var leases = ObjectList<Lease>()
   private(set) var pods = ObjectList<Pod>()
+  /// The pods that wait because the node of their volumes is fenced, by their names.
+  private var pending: [String: Pod] = [:]
   /// The resource version of each object.
   private var versions: [String: String] = [:]
   private var revision = 0
@@ -21,7 +23,8 @@ struct VolumeObjects {
     objects[PersistentVolumeClaim.all] = claims
     objects[Lease.named("muster-backups", in: "kube-system")] = leases
     objects[StorageClass.named("hostpath")] = classes
-    objects[ObjectQuery<Pod>(namespace: "shop")] = pods
+    objects[ObjectQuery<Pod>(namespace: "shop")] =
+      pending.isEmpty ? pods : ObjectList(Array(pods) + pending.values)
     for name in nodes.names {
       objects[Pod.on(node: name)] = ObjectList(pods.filter { $0.spec.nodeName == name })
     }
@@ -102,14 +105,15 @@ struct VolumeObjects {
   /// Makes a pod, if a Node has the labels of all its volumes.
   mutating func schedule(_ application: VolumeWorld.Application, except fenced: [String] = []) {
     let own = application.volumes.compactMap { volumes[$0] }
-    guard let node = nodes.first(where: { node in own.allSatisfy { $0.isAvailable(on: node) } }),
-      !fenced.contains(node.fullName)
+    guard let node = nodes.first(where: { node in own.allSatisfy { $0.isAvailable(on: node) } })
     else { return }
     var pod = Pod(named: application.name, in: "shop")
     pod.metadata.uid = String(revision)
     pod.metadata.ownerReferences = [.init(kind: "StatefulSet")]
-    pod.spec.nodeName = node.fullName
     for volume in own { pod.spec.mount(claim: volume.spec.claimRef.name) }
+    guard !fenced.contains(node.fullName) else { return pending[application.name] = pod }
+    pending[application.name] = nil
+    pod.spec.nodeName = node.fullName
     store(pod)
   }
 }
