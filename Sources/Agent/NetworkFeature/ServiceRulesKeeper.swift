@@ -56,6 +56,7 @@ struct ServiceRulesKeeper: Keeper {
     var failure: (any Error)?
     do {
       if try await removeUnreadableChains(from: tables) { cause = "its chains were unreadable" }
+      if isDue { try await tables?.removeEmptiedTables() }
     } catch {
       failure = error
     }

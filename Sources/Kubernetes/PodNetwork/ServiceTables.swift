@@ -6,7 +6,13 @@ import Platform
 /// begins with a flush make the tables anew, so the numbers show a reload whatever it has loaded.
 package struct ServiceTables: Sendable {
   private struct Listing: Decodable {
-    struct Item: Decodable { var table: Table? }
+    struct Item: Decodable {
+      var table: Table?
+      var chain: Chain?
+      var rule: Rule?
+    }
+    struct Chain: Decodable { var name: String }
+    struct Rule: Decodable { var chain: String }
     var nftables: [Item]
   }
 
@@ -45,6 +51,29 @@ package struct ServiceTables: Sendable {
   /// Returns whether a table was deleted or replaced since an earlier moment.
   package func wereReloaded(since earlier: ServiceTables) -> Bool {
     !earlier.tables.isSubset(of: tables)
+  }
+
+  /// Deletes kube-proxy's tables of the mode nftables if somebody has emptied chains in them.
+  ///
+  /// A new kube-proxy does not fill the chains of endpoints that exist already. Without a table, no
+  /// Service works until it has started, so an intact one stays.
+  package func removeEmptiedTables() async throws {
+    for table in tables.sorted(by: { $0.handle < $1.handle }) where !table.isOfIptables {
+      let words = ["--json", "list", "table", table.family, table.name]
+      guard let listing = try await KernelNetwork.listing(ofNft: words),
+        try Self.leadsToEmptyChain(listing)
+      else { continue }
+      try await KernelNetwork.run("nft", ["delete table \(table.family) \(table.name)"])
+    }
+  }
+
+  /// Returns whether a rule or an element of a map leads to a chain without rules.
+  /// - Parameter listing: what `nft --json list table` prints.
+  static func leadsToEmptyChain(_ listing: String) throws -> Bool {
+    let items = try JSON.decode(Listing.self, KernelNetwork.json(in: listing)).nftables
+    let empty = Set(items.compactMap(\.chain?.name)).subtracting(items.compactMap(\.rule?.chain))
+    let targets = listing.split(separator: #""target": ""#).dropFirst()
+    return targets.contains { empty.contains(String($0.prefix { $0 != "\"" })) }
   }
 
   /// Deletes the chains of Kubernetes from the tables that iptables cannot read.

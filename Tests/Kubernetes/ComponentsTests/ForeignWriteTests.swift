@@ -19,6 +19,15 @@ struct ForeignWriteTests {
       listing: #"{"nftables": [{"metainfo": {}}, \#(items.joined(separator: ", "))]}"#)
   }
 
+  @Test("An empty chain counts only if something leads to it", arguments: ["full", "empty"])
+  func emptied(target: String) throws {
+    let listing = """
+      {"nftables": [{"map": {"name": "m", "elem": [["1.2.3.4", {"goto": {"target": "\(target)"}}]]}},
+      {"chain": {"name": "full"}}, {"chain": {"name": "empty"}}, {"rule": {"chain": "full"}}]}
+      """.replacing("\n", with: " ")
+    #expect(try ServiceTables.leadsToEmptyChain(listing) == (target == "empty"))
+  }
+
   @Test("A table of Services that is replaced or gone is a reload, and nothing else is")
   func reloads() throws {
     let before = ["ip nat": 1, "ip6 kube-proxy": 2, "inet firewalld": 3]
