@@ -16,11 +16,6 @@ CLAIM = bank.POSTGRES[0]
 PSQL = bank.CLIENTS["postgres"]
 # The test notes in /shared which machines it has switched off.
 HOOK = '#!/bin/sh\ntest -e "/shared/off-$MUSTER_ABOUT"\n'
-# Commits the time each second, by which a restore shows what it has lost.
-TICKER = (
-    "muster kubectl exec postgres-0 -- sh -c "
-    """'(while sleep 1; do psql -qc "insert into marks values ($(date +%s))"; done) </dev/null >/dev/null 2>&1 &'"""
-)
 LONGEST_LOSS = 90
 LONGEST_OUTAGE = 120
 
@@ -65,14 +60,6 @@ def boot(machine: Machine, witness: Machine) -> None:
     wait_until("the machine's return", lambda: "high-availability: yes" in witness.shell(ready), seconds=400, pause=2)
 
 
-def lost_seconds(server: Machine, cut_time: float) -> float:
-    """Waits for a commit, checks the sum, and returns for how long before the cut the database has no writes."""
-    question = "insert into marks values (0); select sum(balance) from accounts; select max(mark) from marks;"
-    answer = wait_until("a commit", lambda: server.shell(f"timeout 20 {PSQL}", question).split(), 600, 1)
-    require("the sum is right", answer[0] == bank.SUM)
-    return cut_time - int(answer[1])
-
-
 def survive(
     what: str,
     cluster: Cluster,
@@ -81,16 +68,16 @@ def survive(
 ) -> bool:
     """Cuts the power of the database's machine, and brings it back later. Returns whether all was in time."""
     print(f"{time.strftime('%T')} {what}")
+    bank.mark_each_second(cluster.servers[0])
     victim = wait_until_protected(cluster.servers[0])
     witness = cluster.witness(victim)
     before(victim)
     cut_time = time.time()
     cut(victim)
     after(victim, witness)
-    loss = lost_seconds(witness, cut_time)
+    loss = bank.lost_seconds(witness, cut_time)
     outage = time.time() - cut_time
     require("the database runs on another node", home(witness).name != victim.name)
-    witness.shell(TICKER)
     boot(victim, witness)
     return all([is_in_time("lost writes", loss, LONGEST_LOSS), is_in_time("first commit", outage, LONGEST_OUTAGE)])
 
@@ -115,7 +102,6 @@ def move_to_leader(server: Machine) -> None:
     leader = re.findall(r", leader (n\d)", server.shell("muster status"))[0]
     if home(server).name != leader:
         server.shell(f"muster volume move {' '.join(bank.POSTGRES)} {leader}")
-        wait_until("the database", lambda: server.shell(TICKER) == "", pause=1)
 
 
 def cut_the_receiver(victim: Machine, witness: Machine) -> None:
@@ -139,7 +125,7 @@ def crash_and_reboot(cluster: Cluster) -> None:
     cut(victim)
     expect("the machine counts as down", witness, "muster status", f"{victim.name} is down")
     boot(victim, witness)
-    require("a quick reboot loses nothing", lost_seconds(witness, 2_000_000_000) == 0)
+    require("a quick reboot loses nothing", bank.lost_seconds(witness, 2_000_000_000) == 0)
     require("the database has stayed", home(witness).name == victim.name)
 
 
@@ -148,10 +134,6 @@ def test_five_power_cuts(cluster: Cluster) -> None:
     """PostgreSQL has right sums after each power cut of its machine, and loses nothing in a quick reboot."""
     server = backups.begin(cluster)
     server.shell("muster kubectl delete deployment/web deployment/sqlite pvc/sqlite")
-    server.shell(TICKER)
-    # The first backup has no mark from which a loss could be measured.
-    server.shell(PSQL, f"insert into marks values ({int(time.time())});")
-    server.shell("muster backup")
     follow_page(cluster)
 
     first = home(server)

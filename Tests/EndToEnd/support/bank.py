@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 from pathlib import Path
 
 from cluster import Object, objects, ready_condition
@@ -71,6 +72,29 @@ def mark(server: Machine, number: int) -> None:
     """Writes a number into both databases, by which a restore shows which backup it was."""
     for client in CLIENTS.values():
         server.shell(client, stdin=f"delete from marks; insert into marks values ({number});")
+
+
+def mark_each_second(server: Machine) -> None:
+    """Has PostgreSQL's pod commit the time each second, and waits for a scheduled backup with such a mark."""
+    loop = 'while sleep 1; do psql -qc "insert into marks values ($(date +%s))"; done'
+    begin = f"muster kubectl exec postgres-0 -- sh -c 'ls /tmp/ready && {{ ({loop}) </dev/null >/dev/null 2>&1 & }}'"
+    wait_until("PostgreSQL", lambda: server.shell(begin), pause=1)
+    start = time.monotonic()
+
+    def is_saved() -> bool:
+        return bool(volumes(server)[POSTGRES[0]]["backup"]["ageSeconds"] + 3 < time.monotonic() - start)
+
+    wait_until("the next backup", is_saved, seconds=600, pause=2)
+
+
+def lost_seconds(server: Machine, cut_time: float) -> float:
+    """Waits for a commit, checks the sum, and returns for how long before a power cut PostgreSQL has no marks."""
+    question = "insert into marks values (0); select sum(balance) from accounts; select max(mark) from marks;"
+    client = f"timeout 20 {CLIENTS['postgres']}"
+    total, newest = wait_until("a commit", lambda: server.shell(client, question).split(), 600, 1)
+    if total != SUM:
+        raise LabError(f"the accounts have {total}")
+    return cut_time - int(newest)
 
 
 def require(server: Machine, number: int) -> None:
