@@ -232,20 +232,20 @@ package struct VolumeList: Codable, Sendable {
       row.restore?.obstacle.map { "by itself, since \($0)" }
         ?? "by itself after \(Age(.seconds(row.restore?.afterSeconds ?? 0))) and a fence"
     }
-    func rank(_ words: String, _ rows: [Row]) -> (Int, String) {
-      (rows[0].restore?.obstacle == nil ? 1 : 0, words)
-    }
-    let groups = byWords.sorted { rank($0.key, $0.value) < rank($1.key, $1.value) }
-    let sentences = groups.prefix(namedLimit).map { words, rows in
+    var promises: [String] = []
+    var refusals: [String] = []
+    for (words, rows) in byWords.sorted(by: { $0.key < $1.key }) {
       let claims = shortList(rows.map(\.claim).sorted())
-      guard rows[0].restore?.obstacle == nil else {
-        return "muster does not restore \(claims) \(words)"
+      if rows[0].restore?.obstacle == nil {
+        let oldest = rows.compactMap(\.backup).max { $0.lossSeconds < $1.lossSeconds }
+        let loss = oldest.map { ", without the last \($0.span)" } ?? ""
+        promises.append("muster restores \(claims) \(words)\(loss)")
+      } else {
+        refusals.append("muster does not restore \(claims) \(words)")
       }
-      let oldest = rows.compactMap(\.backup).max { $0.lossSeconds < $1.lossSeconds }
-      let loss = oldest.map { ", without the last \($0.span)" } ?? ""
-      return "muster restores \(claims) \(words)\(loss)"
     }
-    return sentences + (groups.count > namedLimit ? ["muster volume list has the others"] : [])
+    let named = Array(refusals.prefix(namedLimit) + promises.prefix(namedLimit))
+    return named.count < byWords.count ? named + ["muster volume list has the others"] : named
   }
 
   private static func loss(of row: Row) -> String {

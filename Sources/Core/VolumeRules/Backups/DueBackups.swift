@@ -88,7 +88,9 @@ struct DueBackups {
     if let member = volumes[name]?.member, setup.isDown(member) { return false }
     if let backup = unfinished[name] {
       let pause = hasLastingFault(name) ? Self.longRetryPause : Self.retryPause
-      let hasWaited = backup.wasNodeDown || age(of: backup.since) >= pause
+      // Its job may have run on the node that the volume has left.
+      let hasMoved = setup.volumes.placements[name]?.index ?? 0 > backup.round
+      let hasWaited = backup.wasNodeDown || hasMoved || age(of: backup.since) >= pause
       return !backup.isRunning && hasWaited
     }
     if failedReads[name] != nil { return true }
