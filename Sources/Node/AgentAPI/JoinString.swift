@@ -36,7 +36,8 @@ package struct JoinString: Sendable, Equatable {
       throw Self.invalid(
         "it ends in the middle of TOKEN; if it contains a line break, put quotes around all of it")
     }
-    token = try Self.token(parts[1])
+    // Without a CHECK, it may be a token that somebody chose, and the advice below applies.
+    token = try parts.count == 2 ? Self.token(chosen: parts[1]) : Self.token(parts[1])
     let digits = parts.count == 3 ? parts[2].lowercased().filter { $0 != ":" } : ""
     guard digits.utf8.allSatisfy(Self.isHex) else {
       throw Self.invalid("its CHECK has characters other than hex digits")

@@ -37,7 +37,7 @@ extension DoctorCheck {
     let lines =
       ["the rules of Kubernetes were saved with yours, in \(paths)"]
       + (refusals.isEmpty ? ["They are outdated whenever they are loaded"] : refusals)
-      + ["The command below leaves only your rules there. Repeat it whenever you save the firewall"]
+      + ["The command below deletes their chains there. Repeat it whenever you save the firewall"]
     let fix = mixed.map(\.cleaning).joined(separator: " && ")
     return Verdict(
       level: refusals.isEmpty ? .warn : .fail, finding: lines.joined(separator: "\n  "), fix: fix)

@@ -15,6 +15,8 @@ extension Program {
         let token = "ThisTokenHasThirtyTwoCharacters!"
         let string = "\(cluster.address):25000/\(token)"
         try await cluster.succeed("add-node", "--token", token, "--token-ttl", "-1")
+        let unverified = try await second.run("join", string)
+        #expect(unverified.err.contains("add --skip-verify"), "\(unverified)")
         let joined = try await second.run("join", string, "--skip-verify")
         #expect(joined.code == 0, "\(joined)")
         #expect(joined.err.contains("two servers are no safer than one: losing n1"), "\(joined)")

@@ -27,6 +27,7 @@ package struct AddressShortage: Hashable, Sendable {
   /// Says what happens without the limit, and how to get it.
   package var warning: String {
     "a node offers \(offered) pods, but has addresses for \(addresses), so further pods would wait "
-      + "there. To offer no more: muster set \(SettingTable.rows.limitsPods.name)=on"
+      + "there. To offer no more, and have a full node end its surplus pods: "
+      + "muster set \(SettingTable.rows.limitsPods.name)=on"
   }
 }
