@@ -1,5 +1,6 @@
-"""What a backup and a move cost a running PostgreSQL, for tools/bench volumes."""
+"""What a backup, a move and a machine's death cost a running PostgreSQL, for tools/bench volumes."""
 
+import os
 import statistics
 import time
 from collections.abc import Callable
@@ -122,4 +123,48 @@ def measure_busy(server: Machine, megabytes: int, rounds: int) -> None:
     deploy(server, megabytes)
     pause = pauses(server, f"PostgreSQL with {megabytes} MB of busy tables", rounds)
     print(f"at that rate, a pause is too short from {megabytes / 1000 * LONGEST_PAUSE / pause:.1f} GB on", flush=True)
+    server.shell(DELETE)
+
+
+def agent_seconds(machine: Machine) -> float:
+    """Returns the processor time of a machine's agent, with that of its children that have ended, such as restic."""
+    pid = machine.shell("systemctl show --property MainPID --value muster").strip()
+    fields = machine.path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def wait_for_backup(server: Machine) -> float:
+    """Returns when the next one has ended."""
+
+    def saved() -> str:
+        return str(bank.volumes(server)[bank.POSTGRES[0]]["backup"]["time"])
+
+    last = saved()
+    wait_until("the next backup", lambda: saved() != last, seconds=900, pause=2)
+    return time.monotonic()
+
+
+def measure_death(server: Machine, worker: Machine, rounds: int) -> None:
+    """The worker loses its power at the worst moment: while it takes the next backup."""
+    server.shell(f"muster kubectl cordon {server.name}")
+    deploy(server)
+    server.shell(f"muster kubectl uncordon {server.name}")
+    grow(server, 900)
+    server.shell("cat >/var/lib/muster/fence; chmod 700 /var/lib/muster/fence", stdin="#!/bin/sh\n")
+    run(*server.enter(), "muster", "backup", limit=3600)
+    annotations = "muster/backup-every=1m muster/restore-after=30s"
+    server.shell(f"muster kubectl annotate pvc data-postgres-0 wal-postgres-0 {annotations}")
+    bank.mark_each_second(server)
+    start, used = time.monotonic(), agent_seconds(worker)
+    for _ in range(rounds):
+        seconds = wait_for_backup(server) - start
+    share = (agent_seconds(worker) - used) / seconds
+    print(f"PostgreSQL with 1 GB: a backup every {seconds / rounds:.0f} s; its agent and restic: {share:.1%} of a core")
+    worker.shell("timeout 280 sh -c 'until pgrep -f \"restic.* [b]ackup --host\"; do sleep 0.1; done'")
+    cut_time = time.time()
+    worker.power_off()
+    loss = bank.lost_seconds(server, cut_time)
+    print(f"a power cut: {loss:.0f} s of writes lost, the first commit after {time.time() - cut_time:.0f} s", flush=True)
+    worker.boot()
+    server.shell(f"rm /var/lib/muster/fence; muster kubectl wait --for condition=Ready --timeout 4m node/{worker.name}")
     server.shell(DELETE)
