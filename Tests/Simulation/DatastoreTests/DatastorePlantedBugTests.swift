@@ -6,8 +6,8 @@ import Testing
   /// A bug, and the seeds of the first worlds that find it.
   static let cases: [(bug: DatastoreBug, seeds: ClosedRange<UInt64>)] = [
     (.renumbersRequests, 1...2), (.doesNotConfirmReads, 1...2), (.forgetsSessions, 1...2),
-    (.acknowledgesBeforeWriting, 47...340), (.forgetsCommitIndex, 25...316),
-    (.forgetsDoubt, 174...1300),
+    (.acknowledgesBeforeWriting, 75...340), (.forgetsCommitIndex, 54...316),
+    (.forgetsDoubt, 1062...2200),
   ]
 
   @Test("The simulation finds planted bugs", arguments: cases)

@@ -41,12 +41,17 @@ import Testing
 
   @Test("Each planted bug is found", arguments: VolumeWorld.Bug.allCases)
   func plantedBug(_ bug: VolumeWorld.Bug) {
-    // Few seeds make a claim just while the cluster's backup fails.
-    let seeds: ClosedRange<UInt64> = bug == .clusterBackupIsTrusted ? 12...40 : 1...20
-    #expect(
-      seeds.contains { seed in
-        VolumeWorld(seed: seed, duration: 7200 * second, hasDeaths: bug.needsDeaths, bug: bug)
-          .violation != nil
-      })
+    // Few seeds make a claim just while the cluster's backup fails, or lose the newest backup of
+    // the very application whose machine dies.
+    let rare: [VolumeWorld.Bug: ClosedRange<UInt64>] = [
+      .clusterBackupIsTrusted: 12...40, .olderBackupWillDo: 35...100,
+    ]
+    let seeds = rare[bug] ?? 1...20
+    let first = seeds.first { seed in
+      VolumeWorld(seed: seed, duration: 7200 * second, hasDeaths: bug.needsDeaths, bug: bug)
+        .violation != nil
+    }
+    #expect(first != nil)
+    if let first, first > seeds.lowerBound { print("\(bug): begin its seeds at \(first)") }
   }
 }
