@@ -51,6 +51,8 @@ extension Program {
         let attributes = try FileManager.default.attributesOfItem(atPath: node.data + "/" + name)
         inodes[name] = attributes[.systemFileNumber] as? UInt64
       }
+      // It has the time of the last stop, and an agent that cannot write it only warns.
+      inodes["identity/contact.json"] = nil
       return inodes
     }
 
