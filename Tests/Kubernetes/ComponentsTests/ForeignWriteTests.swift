@@ -22,7 +22,7 @@ struct ForeignWriteTests {
   @Test("An empty chain counts only if something leads to it", arguments: ["full", "empty"])
   func emptied(target: String) throws {
     let listing = """
-      {"nftables": [{"map": {"name": "m", "elem": [["1.2.3.4", {"goto": {"target": "\(target)"}}]]}},
+      {"nftables": [{"map": {"name": "m", "elem": [["key", {"goto": {"target": "\(target)"}}]]}},
       {"chain": {"name": "full"}}, {"chain": {"name": "empty"}}, {"rule": {"chain": "full"}}]}
       """.replacing("\n", with: " ")
     #expect(try ServiceTables.leadsToEmptyChain(listing) == (target == "empty"))
