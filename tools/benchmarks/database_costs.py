@@ -164,7 +164,8 @@ def measure_death(server: Machine, worker: Machine, rounds: int) -> None:
     cut_time = time.time()
     worker.power_off()
     loss = bank.lost_seconds(server, cut_time)
-    print(f"a power cut: {loss:.0f} s of writes lost, the first commit after {time.time() - cut_time:.0f} s", flush=True)
+    outage = time.time() - cut_time
+    print(f"a power cut: {loss:.0f} s of writes lost, the first commit after {outage:.0f} s", flush=True)
     worker.boot()
     server.shell(f"rm /var/lib/muster/fence; muster kubectl wait --for condition=Ready --timeout 4m node/{worker.name}")
     server.shell(DELETE)
