@@ -373,7 +373,8 @@ def save_journals(test: str = "last") -> None:
     for machine in machines():
         if machine.pid:
             write(folder / f"{machine.name}.log", machine.attempt("journalctl --output short-precise")[1])
-    print(f"The machines' journals are in {folder}.")
+            write(folder / f"{machine.name}-pods.log", machine.attempt("tail -v -n 1000 /var/log/pods/*/*/*.log")[1])
+    print(f"The machines' journals and their pods' logs are in {folder}.")
 
 
 def down() -> None:
