@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator
 
 import mirror
 import pytest
-from bucket import BUCKET, CREDENTIALS, SET, TARGET
+from bucket import BUCKET, CREDENTIALS, PROGRAMS, SET, TARGET, restic_script
 from cluster import SERVERS, Cluster
 from machines import Machine, wait_until, write
-from support import bank, patroni
+from support import bank, patroni, reader
 from support.backups import FROZEN, KEY, STALL
 from support.checks import require, require_in_time
 from support.nodes import leader
@@ -122,14 +122,25 @@ def test_patroni_reboots(cluster: Cluster, writer: Writer) -> None:
     cluster.wait_until_whole(server)
 
 
+def back_up_replicas_later(cluster: Cluster, writer: Writer, key: str) -> None:
+    """Makes certain what often happens by itself: the replicas' backups have rows that the primary's lacks."""
+    server, primary = cluster.machines[0], writer.next_commit().pod
+    require("a backup is taken in pauses", "warning" not in cluster.type(server, "muster backup"))
+    volume = bank.volumes(server)[f"db/data-{primary}"]["volume"]
+    Machine("desk").shell(restic_script(key.strip(), volume, "forget --retry-lock 2m latest", str(PROGRAMS / "restic")))
+
+
 def test_patroni_total_loss(cluster: Cluster, writer: Writer) -> None:
     """All machines are scrapped, and the database starts from its backups on new ones."""
     server = cluster.machines[0]
+    # The first machine is back before the others, so its pod becomes the primary again.
+    patroni.switch_over(server, next(pod for pod, name in patroni.places(server).items() if name == server.name))
     BUCKET.offer(server)
     cluster.type(server, SET)
     saved = writer.next_commit()
     require("a backup is taken in pauses", "warning" not in cluster.type(server, "muster backup"))
     key = server.shell(f"cat {KEY}")
+    back_up_replicas_later(cluster, writer, key)
     for machine in cluster.machines:
         machine.scrap()
     for machine in cluster.machines:
@@ -144,6 +155,7 @@ def test_patroni_total_loss(cluster: Cluster, writer: Writer) -> None:
     cluster.type(server, "systemctl enable --now muster")
     for machine in cluster.machines[1:]:
         cluster.join(machine)
+    reader.follow("Tasks/PostgreSQL", "After a restore")
     print(f"  from the restore to the first write: {writer.next_commit().time - start:.0f} s")
     patroni.wait_until_whole(server)
     writer.require_rows(server, until=saved.time)
