@@ -15,10 +15,9 @@ from support.walk.laws import Answer, Line, Report  # noqa: E402
 
 class CommandTests(unittest.TestCase):
     def test_every_command_is_in_a_step_or_only_reads(self):
-        # ReleaseTests fail until these files have each command of the program.
-        files = [*ROOT.glob("Fixtures/releases/*/interface.txt"), ROOT / "Fixtures/releases/additions.txt"]
-        lines = [line for file in files for line in file.read_text().splitlines()]
-        commands = {line.removeprefix("command muster ") for line in lines if line.startswith("command muster ")}
+        # ManualTests fail until this page has each command of the program.
+        lines = (ROOT / "Sources/Manual/Reference/Commands.md").read_text().splitlines()
+        commands = {line.removeprefix("### muster ") for line in lines if line.startswith("### muster ")}
         walked = {command for step in STEPS.values() for command in step.commands}
         advice = "add it to a step in Tests/EndToEnd/support/walk, or to READING in advice.py there"
         self.assertEqual(commands - GROUPS - READING - walked, set(), advice)

@@ -1,5 +1,5 @@
 // What scripts, monitoring and other programs rely on, as lines of text: commands and options, JSON
-// keys, routes, metrics, environment variables, exit codes and files.
+// keys, settings, routes, metrics, environment variables, exit codes and files.
 
 import Foundation
 import Testing
@@ -29,7 +29,7 @@ struct PublicInterface {
   init() {}
 
   /// Collects the interface of a running cluster, and of the source that its program is built from.
-  init(of nodes: [String: Node], source root: URL, hasDatastore: Bool) async throws {
+  init(of nodes: [String: Node], source root: URL) async throws {
     let node = try #require(nodes["n1"])
     try add(
       help: try await Program.MusterProcess(["--experimental-dump-help"], in: node.directory)
@@ -40,7 +40,7 @@ struct PublicInterface {
     for question in Self.questions {
       let words = question.split(separator: " ").map(String.init)
       var answer = try await node.run(words + ["-o", "json"])
-      if question == "datastore status", hasDatastore {
+      if question == "datastore status" {
         // The members' lag is missing if the leader does not answer in time.
         try await eventually("the datastore's leader reports on its members") {
           answer = try await node.run(words + ["-o", "json"])
@@ -62,6 +62,11 @@ struct PublicInterface {
       add(directory: node.data, of: name == "n1" ? "control-plane" : "worker")
     }
     try add(sources: root)
+    // SettingTableTests keep that page's table equal to the program's.
+    let page = root.appending(path: "Sources/Manual/Reference/Settings.md")
+    for row in try String(contentsOf: page, encoding: .utf8).split(separator: "\n") {
+      if let match = row.prefixMatch(of: /\| \[?`([^`]+)`/) { lines.insert("setting \(match.1)") }
+    }
   }
 
   // MARK: What the program says

@@ -92,30 +92,11 @@ struct StatusViewTests {
     #expect(yaml.contains("\nstandbys: []\nnodes:\n  - name: \"n1\"\n"))
   }
 
-  @Test("is read back whole, also without the keys that release 0.1.0 lacks")
+  @Test("is read back whole")
   func decoding() throws {
     let text = try AnswerRenderer.status(eventfulReport, format: "json")
     let answer = try JSONDecoder().decode(StatusAnswer.self, from: Data(text.utf8))
     #expect(try answer.rendered(yaml: false) == text)
-
-    let interface = URL(filePath: #filePath + "/../../../../Fixtures/releases/0.1.0/interface.txt")
-    let released = try String(contentsOf: interface.standardized, encoding: .utf8)
-    func releasedPart(of value: JSONValue, at path: String) -> JSONValue {
-      switch value {
-      case .array(let items): .array(items.map { releasedPart(of: $0, at: path + "[]") })
-      case .object(let fields):
-        .object(
-          fields.filter { released.contains("json status \(path).\($0.0)\n") }
-            .map { ($0, releasedPart(of: $1, at: "\(path).\($0)")) })
-      default: value
-      }
-    }
-    var json = try JSONDecoder().decode(JSONValue.self, from: Data(text.utf8))
-    // The release's interface was recorded from a cluster without troubles.
-    json["troubles"] = []
-    let old = try JSONDecoder().decode(
-      StatusAnswer.self, from: JSONEncoder().encode(releasedPart(of: json, at: "")))
-    #expect(old.alerts == nil && old.uncounted == ["n3"])
   }
 
   @Test("says whether another node may be restarted, even if the cluster tolerates no failure")

@@ -2,14 +2,18 @@ import Foundation
 
 /// What the text of an error tells the operator to type.
 struct Advice {
-  /// The lines of the public interface, such as `command muster join`.
-  private static let interface: Set<Substring> = {
-    let releases = URL(filePath: #filePath + "/../../../../../Fixtures/releases").standardized
-    let texts = ["0.6.0/interface.txt", "additions.txt"].map {
-      (try? String(contentsOf: releases.appending(path: $0), encoding: .utf8)) ?? ""
-    }
-    return Set(texts.flatMap { $0.split(separator: "\n") })
+  /// The sections of the manual's reference, each of which begins like `muster join`.
+  private static let sections: [Substring] = {
+    let page = URL(filePath: #filePath + "/../../../../../Sources/Manual/Reference/Commands.md")
+    // Without the page, every command counts as a mistake.
+    let text = (try? String(contentsOf: page.standardized, encoding: .utf8)) ?? ""
+    return text.split(separator: "\n### ")
   }()
+
+  /// The text about each command, with that about its subcommands.
+  private static let reference = Dictionary(
+    sections.dropFirst().map { ($0.dropFirst(7).prefix { $0 != " " && $0 != "\n" }, String($0)) },
+    uniquingKeysWith: +)
 
   /// Whether it asks for the same command again, perhaps with `--force`.
   let asksToRepeat: Bool
@@ -25,14 +29,12 @@ struct Advice {
     let given = text.matches(
       of: /(?:: |`|\b(?:[Rr]un|[Ss]ee|use|with|or) )muster ([a-z-]+)([^.,;:`)\n]*)/)
     commands = text.matches(of: /muster ([a-z-]+)/).map { String($0.1) }
-      .filter { Self.interface.contains("command muster \($0)") }
+      .filter { Self.reference[$0[...]] != nil }
     mistakes = given.flatMap { match -> [String] in
       let command = "muster \(match.1)"
-      guard Self.interface.contains("command \(command)") else { return [command] }
+      guard let text = Self.reference[match.1] else { return [command] }
       let flags = match.2.split(separator: " ").filter { $0.hasPrefix("--") }
-      return flags.filter { flag in
-        !Self.interface.contains { $0.contains(" \(command) ") && $0.hasSuffix(" \(flag)") }
-      }.map { "\(command) \($0)" }
+      return flags.filter { $0 != "--data-dir" && !text.contains($0) }.map { "\(command) \($0)" }
     }
   }
 
