@@ -599,8 +599,8 @@ let laws: [Target] = [
   tests(
     "Tests/Network/TransportTests",
     [
-      "Basics", "Certificates", "Platform", "Proxy", "TestSupport", "Transport", "NIOCore",
-      "NIOPosix", "NIOSSL", "X509",
+      "Basics", "CLinux", "Certificates", "Platform", "Proxy", "TestSupport", "Transport",
+      "NIOCore", "NIOPosix", "NIOSSL", "X509",
     ]),
   tests(
     "Tests/Node/NodeTests",
