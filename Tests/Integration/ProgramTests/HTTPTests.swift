@@ -65,5 +65,51 @@ extension Program {
         #expect(outcome.code == 0 && outcome.out.isEmpty, "\(outcome)")
       }
     }
+
+    /// A Python client that holds the agent's thread for HTTP still, as an overloaded machine does.
+    /// Meanwhile it opens connections, and stops the agent.
+    private static let stall = """
+      import ctypes, glob, os, signal, socket, sys, time
+      agent, ptrace = int(sys.argv[2]), ctypes.CDLL(None).ptrace
+      SEIZE, INTERRUPT, DETACH, ANY_THREAD = 0x4206, 0x4207, 17, 0x40000000
+      def connect():
+          server = socket.socket(socket.AF_UNIX)
+          server.connect(sys.argv[1])
+          return server
+      def work():
+          tasks = glob.glob(f'/proc/{agent}/task/*')
+          return {int(os.path.basename(task)): int(open(task + '/schedstat').read().split()[0])
+              for task in tasks if 'NIO' in open(task + '/comm').read()}
+      before = work()
+      for _ in range(200):
+          with connect() as server:
+              server.sendall(b'GET /livez HTTP/1.0\\r\\n\\r\\n')
+              server.recv(1000)
+      after = work()
+      thread = max(before, key=lambda each: after[each] - before[each])
+      # The thread has to rest, or it might be held with a lock.
+      time.sleep(0.2)
+      assert ptrace(SEIZE, thread, 0, 0) == 0 and ptrace(INTERRUPT, thread, 0, 0) == 0
+      os.waitpid(thread, ANY_THREAD)
+      waiting = [connect() for _ in range(50)]
+      os.kill(agent, signal.SIGTERM)
+      # Longer than the agent waits for open requests.
+      time.sleep(4)
+      ptrace(DETACH, thread, 0, 0)
+      time.sleep(1)
+      """
+
+    @Test("An agent that stops with connections that it has not served ends in order", .needsRoot)
+    func stopWithBacklog() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let agent = try #require(node.agent)
+        let outcome = try await Tool(
+          "python3", ["-c", Self.stall, node.data + "/agent.sock", "\(agent.id)"], sandbox.directory
+        ).result()
+        let end = try await agent.result(within: .seconds(60))
+        #expect(outcome.code == 0 && end.code == 0, "\(outcome), \(end)")
+      }
+    }
   }
 }

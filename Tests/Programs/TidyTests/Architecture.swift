@@ -122,6 +122,7 @@ enum Architecture {
     "Sources/Storage/DatastoreStorage/RequestLog+Restore.swift":
       "files need system calls, which take pointers",
     "Sources/Network/Transport/Links/SideConnection.swift": "asks NIO for a channel's socket",
+    "Sources/Agent/AgentServer/HTTP/DroppableConnections.swift": "extends the life of NIO's writer",
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
     "Sources/Network/Certificates/KubernetesCA+Derived.swift":
       "a key's bytes are only lent through a pointer",

@@ -35,11 +35,13 @@ final class HTTPServer: NodeService {
       if let pendingConnections { handlers.append(PendingConnectionHandler(pendingConnections)) }
       return handlers
     }
-    let http = HTTPServerBuilder.http1(
-      configuration: .init(
-        additionalChannelHandlers: handlers(), idleTimeout: .seconds(120),
-        httpDecoderConfiguration: .init(
-          maxHeaderFieldSize: 8 << 10, maxHeaderListSize: 8 << 10, maxHeaderFieldCount: 100)))
+    let configuration = HTTP1Channel.Configuration(
+      additionalChannelHandlers: handlers(), idleTimeout: .seconds(120),
+      httpDecoderConfiguration: .init(
+        maxHeaderFieldSize: 8 << 10, maxHeaderListSize: 8 << 10, maxHeaderFieldCount: 100))
+    let http = HTTPServerBuilder {
+      DroppableConnections(base: HTTP1Channel(responder: $0, configuration: configuration))
+    }
     let builder =
       if let tls {
         try HTTPServerBuilder.tls(http, configuration: tls)
