@@ -131,10 +131,12 @@ struct SettingOptions: ParsableArguments {
     let namesTarget = checked.contains {
       $0.change.key == SettingKey.backupTarget && $0.change.value != nil
     }
+    var earlier: KubernetesSetup?
     if namesTarget, !rollout.dryRun {
       checked += try await BackupSettings.prepare(for: checked.map(\.change), agent).map {
         try $0.checked()
       }
+      earlier = try await BackupSettings.setup(of: agent)
     }
     for bytes in checked.compactMap(\.file) where !rollout.dryRun {
       _ = try await agent.client.call(API.storeSettingFile(bytes))
@@ -144,7 +146,7 @@ struct SettingOptions: ParsableArguments {
     } catch  where [.usage, .refused].contains(error.exitStatus) {
       throw GivenSetting.locating(error, among: given)
     }
-    if namesTarget, !rollout.dryRun { try await agent.follow(RoundRequest(isFresh: false)) }
+    if let earlier { try await BackupSettings.takeFirstBackup(since: earlier, agent) }
   }
 }
 

@@ -83,6 +83,20 @@ def test_live_backups(cluster: Cluster) -> None:
     cluster.wait_until_whole(server)
 
 
+@pytest.mark.shape(TWO_WORKERS)
+def test_same_target_again(cluster: Cluster) -> None:
+    """A repeated `set backup.to` never reports an earlier backup, whether that has succeeded or failed."""
+    server = begin(cluster)
+    again = f"muster set backup.to={TARGET}"
+    cluster.type(server, "muster backup")
+    require("after a good backup, it claims none", "Saved" not in cluster.type(server, again))
+    BUCKET.stop()
+    refused("a backup fails", server, "muster backup", "no useful answer")
+    BUCKET.start()
+    expect("after a failed one, it takes one", server, again, "Saved")
+    cluster.wait_until_whole(server)
+
+
 def stale_lock(cluster: Cluster, server: Machine) -> None:
     node, path = bank.folder(server, bank.SQLITE)
     volume, key = path.rpartition("/")[2], server.shell(f"cat {KEY}").strip()
