@@ -10,7 +10,8 @@ import Projections
 /// Has kube-proxy write its rules anew after a foreign write to the firewall.
 ///
 /// A running kube-proxy writes only what it has changed itself, and a new one writes everything. So
-/// it is restarted if the firewall was reloaded, or if a probe finds a dead Service.
+/// it is restarted if the firewall was reloaded. Its rules stay meanwhile. Chains are deleted only
+/// if a trial has shown harm: a dead Service, or chains that portmap cannot list.
 struct ServiceRulesKeeper: Keeper {
   let condition: ConditionID = "service-rules"
   let duty = "keep the rules of Services"
@@ -24,7 +25,8 @@ struct ServiceRulesKeeper: Keeper {
   /// The tables at the last pass, and the kube-proxy that ran then.
   private var last: (process: Int32, tables: ServiceTables?)?
   private var pacing = RepairPacing()
-  private var mayHaveUnreadableChains = false
+  /// Whether portmap's chains are to be tried: they may have changed, or they failed last time.
+  private var doubtsHostPorts = false
   /// Until when the next process is expected.
   private var endOfRestart = Instant.zero
 
@@ -46,30 +48,48 @@ struct ServiceRulesKeeper: Keeper {
     let tables = try await ServiceTables.current()
     let before = last?.process == process ? last?.tables : nil
     let isReloaded = before.map { tables?.wereReloaded(since: $0) == true } ?? false
-    let isDue = pacing.isDue(isFailing: shared.hasDeadService, at: pass.clock.now)
     // A reload before the first pass of a process, as at a boot, goes unseen.
-    if last?.process != process { mayHaveUnreadableChains = true }
+    if last?.process != process || isReloaded { doubtsHostPorts = true }
+    if doubtsHostPorts { doubtsHostPorts = try await tables?.blockHostPorts() ?? false }
+    let harm: String? =
+      shared.hasDeadService
+      ? "a Service does not answer"
+      : doubtsHostPorts ? "iptables cannot read the chains of hostPorts" : nil
+    let cause = harm ?? (isReloaded ? "the firewall was reloaded" : nil)
+    if cause != nil, try await !canRestart(with: tables) {
+      last = (process, tables)
+      if let harm { pass.report(Self.alert(condition, on: pass.node, withoutRestartFor: harm)) }
+      return
+    }
     last = (process, tables)
-    var cause: String? =
-      isDue ? "a Service does not answer" : isReloaded ? "the firewall was reloaded" : nil
-    if cause != nil { mayHaveUnreadableChains = true }
+    let isDue = pacing.isDue(isFailing: harm != nil, at: pass.clock.now)
+    guard let cause, isDue || isReloaded else { return }
     var failure: (any Error)?
     do {
-      if try await removeUnreadableChains(from: tables) { cause = "its chains were unreadable" }
+      if isDue { try await tables?.removeUnreadableChains() }
       if isDue { try await tables?.removeEmptiedTables() }
     } catch {
       failure = error
     }
-    if let cause { await restart(because: cause, &pass) }
+    await restart(because: cause, &pass)
     if let failure { throw failure }
   }
 
-  /// Returns whether there were any.
-  private mutating func removeUnreadableChains(from tables: ServiceTables?) async throws -> Bool {
-    guard mayHaveUnreadableChains, let tables else { return false }
-    let hasRemoved = try await tables.removeUnreadableChains()
-    mayHaveUnreadableChains = false
-    return hasRemoved
+  /// Returns false if another program's rule would end a new kube-proxy. The running one goes on.
+  private func canRestart(with tables: ServiceTables?) async throws -> Bool {
+    guard let tables, await components.networkRequirements.needsIptables else { return true }
+    return try await tables.admitKubeProxy(isIPv6: components.node.isIPv6)
+  }
+
+  private static func alert(_ id: ConditionID, on node: String, withoutRestartFor harm: String)
+    -> Alert
+  {
+    Alert(
+      id, of: node,
+      text: "on \(node), \(harm), and kube-proxy cannot restart: nft has written a rule into the "
+        + "chain POSTROUTING of the table nat",
+      fix: "on \(node), move that rule into a table of your own. Or: muster set "
+        + "\(ProxyMode.key)=\(ProxyMode.nftables)")
   }
 
   private mutating func restart(because cause: String, _ pass: inout KeeperPass) async {

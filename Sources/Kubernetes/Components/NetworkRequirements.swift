@@ -30,7 +30,8 @@ package struct NetworkRequirements: Sendable {
   package var hasPolicies: Bool { records.has(.networkPolicy) }
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
-  private var needsIptables: Bool {
+  /// False if kube-proxy has the mode `nftables`.
+  package var needsIptables: Bool {
     ProxyMode.needsIptables(records.settings(of: .proxy)[ProxyMode.key])
   }
 

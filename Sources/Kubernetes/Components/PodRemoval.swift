@@ -113,6 +113,13 @@ package enum PodRemoval {
       let saved = try await LocalMachine.run([tool + "-save"])
       try await LocalMachine.run(
         [tool + "-restore", "--wait", "--noflush"], .init(input: removal(ofRulesIn: saved)))
+      // iptables leaves out a table in which nft has written a rule.
+      for name in ["filter", "nat", "mangle"]
+      where saved.firstRange(of: "`\(name)' is incompatible") != nil {
+        let table = IptablesTable(name, isIPv6: tool == "ip6tables")
+        let ports = try await table.rules(of: "CNI-HOSTPORT-DNAT") ?? ""
+        try await table.removeChains(where: ownership(ofChainsBeside: ports))
+      }
     }
   }
 
@@ -135,19 +142,24 @@ package enum PodRemoval {
       .map(String.init).filter { path in directories.contains(where: path.hasPrefix) }
   }
 
-  /// Returns the input for iptables-restore that removes the chains of kube-proxy, the kubelet and
-  /// the plugin portmap, and the rules that lead there.
-  static func removal(ofRulesIn saved: String) -> String {
-    let lines = saved.split(separator: "\n")
+  /// Returns the test for the chains of kube-proxy, the kubelet and the plugin portmap.
+  /// - Parameter rules: a listing with the rules of hostPorts.
+  private static func ownership(ofChainsBeside rules: String) -> (Substring) -> Bool {
     // Podman and nerdctl use portmap, too.
-    let ports = lines.filter { $0.hasPrefix("-A CNI-HOSTPORT-DNAT ") }
+    let ports = rules.split(separator: "\n").filter { $0.hasPrefix("-A CNI-HOSTPORT-DNAT ") }
     let own = ports.filter { $0.firstRange(of: #"name: \"muster\""#) != nil }
     let targets = Set(own.compactMap { $0.split(separator: " ").last })
-    func isOurs(_ chain: Substring?) -> Bool {
-      guard let chain else { return false }
-      return chain.hasPrefix("KUBE-") || targets.contains(chain)
+    return { chain in
+      chain.hasPrefix("KUBE-") || targets.contains(chain)
         || chain.hasPrefix("CNI-HOSTPORT-") && own.count == ports.count
     }
+  }
+
+  /// Returns the input for iptables-restore that removes those chains, and the rules that lead
+  /// there.
+  static func removal(ofRulesIn saved: String) -> String {
+    let lines = saved.split(separator: "\n")
+    let isOurs = ownership(ofChainsBeside: saved)
     var text = ""
     var chains = [Substring]()
     for line in lines {
@@ -157,7 +169,7 @@ package enum PodRemoval {
       } else if line.hasPrefix(":"), isOurs(words[0].dropFirst()) {
         chains.append(words[0].dropFirst())
       } else if line.hasPrefix("-A "), !isOurs(words[1]), words.dropLast().last == "-j",
-        isOurs(words.last)
+        words.last.map(isOurs) == true
       {
         text += "-D\(line.dropFirst(2))\n"
       } else if line == "COMMIT" {

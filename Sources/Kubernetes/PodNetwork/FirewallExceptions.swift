@@ -2,6 +2,8 @@
 /// before one that refuses all that is left, as many cloud images have, or that leads to such a
 /// rule, as with `ufw default reject`.
 enum FirewallExceptions {
+  static let builtInChains = ["INPUT", "FORWARD", "OUTPUT"]
+
   /// Returns the lines for `iptables-restore` that make `wanted` muster's only rules.
   /// - Parameters:
   ///   - wanted: rules that begin with their chain, by their comments.
@@ -36,8 +38,15 @@ enum FirewallExceptions {
       }
   }
 
+  /// Returns the chains to which the rules of a listing send every packet.
+  static func unconditionalJumps(in listing: String) -> [String] {
+    listing.split(separator: "\n").compactMap(unconditionalTarget).map(String.init).filter {
+      !["ACCEPT", "DROP", "REJECT", "RETURN"].contains($0)
+    }
+  }
+
   private static func isBuiltIn(_ chain: Substring) -> Bool {
-    ["INPUT", "FORWARD", "OUTPUT"].contains(chain)
+    builtInChains.contains(String(chain))
   }
 
   /// Returns whether a rule refuses all that is left, itself or in a chain from which no packet

@@ -34,6 +34,11 @@ struct HostPorts {
     for sandbox in first.gone.sorted() { try await remove(sandbox) }
     let suspects = broken.union(first.lost)
     guard !suspects.isEmpty else { return }
+    for range in ranges where hasIptables {
+      // Rules that cannot be read may work, and portmap could not write them again.
+      let table = IptablesTable("nat", isIPv6: range.isIPv6)
+      if try await table.hasUnreadableChain(among: [Self.chain]) { return }
+    }
     try await Task.sleep(for: Self.endingTime)
     let second = try await survey()
     let due = broken.union(second.lost.intersection(suspects))
@@ -74,13 +79,8 @@ struct HostPorts {
       let words = ["list", "table", range.isIPv6 ? "ip6" : "ip", Self.table]
       return Self.sandboxes(inTable: try await KernelNetwork.listing(ofNft: words) ?? "", of: range)
     }
-    let tool = range.isIPv6 ? "ip6tables" : "iptables"
-    let rules = try await LocalMachine.attempt([tool, "--wait", "-t", "nat", "-S", Self.chain])
-    if rules.code == 0 { return Self.sandboxes(inChain: rules.text) }
-    // iptables 1.8.9 calls a missing chain incompatible.
-    let absences = ["No chain/target/match", "does not exist", "is incompatible"]
-    if absences.contains(where: { rules.errors.firstRange(of: $0) != nil }) { return [] }
-    throw rules.failure(of: tool)
+    let rules = try await IptablesTable("nat", isIPv6: range.isIPv6).rules(of: Self.chain)
+    return Self.sandboxes(inChain: rules ?? "")
   }
 
   /// Returns muster's sandboxes in a listing of iptables. Podman and nerdctl use portmap, too.

@@ -180,15 +180,35 @@ enum KernelNetwork {
 
   // MARK: iptables
 
-  /// Makes these the only rules of muster in the filter table.
+  /// Makes these the only rules of muster in the filter table. A chain that iptables cannot read
+  /// stays as it is. If it drops the pods' packets, the probes fail and the doctor has the cure.
   static func setExceptions(_ wanted: [String: String], isIPv6: Bool) async throws {
-    let tool = isIPv6 ? "ip6tables" : "iptables"
-    let listing = try await LocalMachine.run([tool, "--wait", "-S"])
-    let lines = FirewallExceptions.changes(toHave: wanted, in: listing)
+    let table = IptablesTable("filter", isIPv6: isIPv6)
+    let lines: [String]
+    if let listing = try await table.rules() {
+      lines = FirewallExceptions.changes(toHave: wanted, in: listing)
+    } else {
+      let chains = try await readableChains(of: table)
+      let possible = wanted.filter { _, rule in chains[String(rule.prefix { $0 != " " })] != nil }
+      lines = FirewallExceptions.changes(
+        toHave: possible, in: chains.sorted { $0.key < $1.key }.map(\.value).joined())
+    }
     guard !lines.isEmpty else { return }
     try await LocalMachine.run(
-      [tool + "-restore", "--wait", "--noflush"],
+      [table.tool + "-restore", "--wait", "--noflush"],
       .init(input: "*filter\n\(lines.joined(separator: "\n"))\nCOMMIT\n"))
+  }
+
+  /// Returns the listings of the built-in chains, and of those to which they send every packet.
+  private static func readableChains(of table: IptablesTable) async throws -> [String: String] {
+    var chains: [String: String] = [:]
+    var pending = FirewallExceptions.builtInChains
+    while let name = pending.popLast() {
+      guard chains[name] == nil, let listing = try await table.rules(of: name) else { continue }
+      chains[name] = listing
+      pending += FirewallExceptions.unconditionalJumps(in: listing)
+    }
+    return chains
   }
 
   /// Returns whether an error of nft or iptables says that the kernel lacks a part of nftables.

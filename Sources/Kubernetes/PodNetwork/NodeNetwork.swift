@@ -147,8 +147,7 @@ package struct NodeNetwork: Sendable {
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
     let hasIptables = try await findIptables()
     var found: [NetworkEntry]
-    // The other repairs wait neither for iptables, whose tables an operator can make unreadable,
-    // nor for the probes.
+    // The other repairs wait neither for iptables nor for the probes.
     var failure: (any Error)?
     do {
       found = try await repairTable(new, isNew: isNew)

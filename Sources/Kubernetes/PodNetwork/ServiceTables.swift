@@ -76,57 +76,49 @@ package struct ServiceTables: Sendable {
     return targets.contains { empty.contains(String($0.prefix { $0 != "\"" })) }
   }
 
-  /// Deletes the chains of Kubernetes from the tables that iptables cannot read.
-  ///
-  /// `nft list ruleset` translates the rules of iptables. Once such a file is loaded, iptables
-  /// refuses those tables, and the owners of the chains cannot write them anew.
-  /// - Returns: whether it has deleted any.
-  package func removeUnreadableChains() async throws -> Bool {
-    var hasRemoved = false
-    for table in tables.sorted(by: { $0.handle < $1.handle }) where table.isOfIptables {
-      let tool = table.family + "tables"
-      guard LocalMachine.find(tool) != nil else { continue }
-      let trial = try await LocalMachine.attempt([tool, "--wait", "-t", table.name, "-S"])
-      guard trial.code != 0 else { continue }
-      guard trial.errors.firstRange(of: "is incompatible") != nil else {
-        throw trial.failure(of: tool)
-      }
-      let words = ["--handle", "list", "table", table.family, table.name]
-      let listing = try await KernelNetwork.listing(ofNft: words) ?? ""
-      let lines = Self.removal(ofChainsIn: listing, table: "\(table.family) \(table.name)")
-      try await KernelNetwork.run("nft", lines)
-      hasRemoved = hasRemoved || !lines.isEmpty
+  /// The chains that kube-proxy, the kubelet and portmap always have, by their tables.
+  private static let ownChains = [
+    "filter": ["KUBE-FIREWALL", "KUBE-FORWARD"],
+    "nat": ["KUBE-SERVICES", "KUBE-POSTROUTING"] + hostPortChains,
+  ]
+  private static let hostPortChains = ["CNI-HOSTPORT-DNAT", "CNI-HOSTPORT-MASQ"]
+
+  private var tablesOfIptables: [IptablesTable] {
+    tables.sorted { $0.handle < $1.handle }.filter(\.isOfIptables).map {
+      IptablesTable($0.name, isIPv6: $0.family == "ip6")
     }
-    return hasRemoved
   }
 
-  /// Returns the lines for `nft` that delete the chains of kube-proxy, the kubelet and portmap, and
-  /// the rules that lead there.
-  /// - Parameter listing: what `nft --handle list table` prints.
-  static func removal(ofChainsIn listing: String, table: String) -> [String] {
-    func isOurs(_ chain: Substring) -> Bool {
-      ["KUBE-", "CNI-HOSTPORT-", "CNI-DN-"].contains(where: chain.hasPrefix)
+  /// Lists the chains of portmap as that plugin does, and returns whether that fails. Then no pod
+  /// with a hostPort can start.
+  package func blockHostPorts() async throws -> Bool {
+    for table in tablesOfIptables where table.name == "nat" {
+      if try await table.hasUnreadableChain(among: Self.hostPortChains) { return true }
     }
-    var chain: Substring = ""
-    var chains: [Substring] = []
-    var jumps: [String] = []
-    for line in listing.split(separator: "\n") {
-      let words = line.split(whereSeparator: \.isWhitespace)
-      guard words.count > 2, words[words.count - 2] == "handle", let handle = words.last else {
-        continue
-      }
-      if words[0] == "chain" {
-        chain = words[1]
-        if isOurs(chain) { chains.append(chain) }
-      } else if !isOurs(chain),
-        zip(words, words.dropFirst()).contains(where: {
-          ["jump", "goto"].contains($0) && isOurs($1)
-        })
-      {
-        jumps.append("delete rule \(table) \(chain) handle \(handle)")
-      }
+    return false
+  }
+
+  /// Returns whether a new kube-proxy of the mode iptables could start. It lists one shared chain
+  /// to find out whether the kernel has iptables, and ends if that fails.
+  package func admitKubeProxy(isIPv6: Bool) async throws -> Bool {
+    for table in tablesOfIptables where table.name == "nat" && table.isIPv6 == isIPv6 {
+      if try await table.hasUnreadableChain(among: ["POSTROUTING"]) { return false }
     }
-    return jumps
-      + ["flush", "delete"].flatMap { verb in chains.map { "\(verb) chain \(table) \($0)" } }
+    return true
+  }
+
+  /// Deletes the chains of Kubernetes from the tables in which iptables cannot read those chains.
+  ///
+  /// `nft list ruleset` translates the rules of iptables. Once such a file is loaded, the owners of
+  /// the chains cannot write them anew.
+  package func removeUnreadableChains() async throws {
+    for table in tablesOfIptables
+    where try await table.hasUnreadableChain(among: Self.ownChains[table.name] ?? []) {
+      try await table.removeChains(where: Self.isOwn)
+    }
+  }
+
+  static func isOwn(chain: Substring) -> Bool {
+    ["KUBE-", "CNI-HOSTPORT-", "CNI-DN-"].contains(where: chain.hasPrefix)
   }
 }

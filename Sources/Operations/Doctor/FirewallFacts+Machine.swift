@@ -35,14 +35,33 @@ extension FirewallFacts {
   private static func ofIptables(isIPv6: Bool) async -> FirewallFacts {
     let program = isIPv6 ? "ip6tables" : "iptables"
     async let filter = listing([program, "--wait", "-S", "-v"])
-    async let nat = listing([program, "--wait", "-t", "nat", "-S"])
+    async let nat = translations(of: program)
     let all = await [filter, nat]
     var facts = FirewallFacts(iptables: all[0].text, translations: all[1].text, isIPv6: isIPv6)
-    facts.problem = all.compactMap(\.problem).first
+    facts.isFilterOfNftables = isOfNftables(all[0].problem)
+    facts.problem = all.compactMap(\.problem).first { !isOfNftables($0) }
     // `ufw disable` leaves its chains behind, empty.
     let rule = isIPv6 ? "-A ufw6-before-input " : "-A ufw-before-input "
     facts.hasUFW = facts.iptables.firstRange(of: rule) != nil
     return facts
+  }
+
+  /// Returns the table `nat`, or else those of its chains that lead to pods.
+  private static func translations(of program: String) async -> (text: String, problem: String?) {
+    let command = [program, "--wait", "-t", "nat", "-S"]
+    let whole = await listing(command)
+    guard isOfNftables(whole.problem) else { return whole }
+    var text = ""
+    // A chain that is missing has no ports.
+    for chain in ["KUBE-NODEPORTS", "KUBE-SERVICES", "CNI-HOSTPORT-DNAT"] {
+      text += await listing(command + [chain]).text
+    }
+    return (text, nil)
+  }
+
+  /// Returns whether iptables has refused a whole table, since `nft` has written a rule into it.
+  private static func isOfNftables(_ problem: String?) -> Bool {
+    problem?.firstRange(of: "is incompatible") != nil
   }
 
   private static func listing(_ words: [String]) async -> (text: String, problem: String?) {

@@ -16,6 +16,8 @@ struct FirewallFacts: Sendable {
   var nftables = ""
   /// The table `nat` of iptables.
   var translations = ""
+  /// Whether only `nftables` shows the table `filter`, since iptables cannot read it.
+  var isFilterOfNftables = false
   var hasUFW = false
   var hasFirewalld = false
   /// Why one of these could not be read; nil if all could.
@@ -24,11 +26,11 @@ struct FirewallFacts: Sendable {
   /// The first two listings as they were some seconds earlier; nil if they were read only once.
   var earlier: (iptables: String, nftables: String)?
 
-  /// The tables of muster, kube-proxy and iptables.
-  private static let knownTables: Set<String> = [
-    "inet muster", "inet muster_policy", "ip kube-proxy", "ip6 kube-proxy", "ip filter",
-    "ip6 filter",
-  ]
+  /// The tables of muster and kube-proxy, and the one that `iptables` has.
+  private var knownTables: [String] {
+    ["inet muster", "inet muster_policy", "ip kube-proxy", "ip6 kube-proxy"]
+      + (isFilterOfNftables ? [] : ["ip filter", "ip6 filter"])
+  }
 
   /// Returns those that may have stopped packets at a hook, each with its rules that refuse. After
   /// two readings, a rule whose counter has not grown is none of them.
@@ -77,7 +79,7 @@ struct FirewallFacts: Sendable {
     let otherFamily = isIPv6 ? "ip " : "ip6 "
     return ruleset.chains(at: hook).compactMap { chain in
       let rules = ruleset.refusals(from: chain)
-      guard !Self.knownTables.contains(chain.table), !chain.table.hasPrefix(otherFamily),
+      guard !knownTables.contains(chain.table), !chain.table.hasPrefix(otherFamily),
         !rules.isEmpty
       else { return nil }
       if chain.table == "inet firewalld", hasFirewalld { return (.firewalld, rules) }

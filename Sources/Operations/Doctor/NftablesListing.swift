@@ -78,13 +78,14 @@ struct NftablesListing: Sendable {
     return chains.filter { $0.rules.contains { $0.words.starts(with: head) } }
   }
 
-  /// Returns what refuses in a chain, and in all those to which it leads.
+  /// Returns what refuses in a chain, and in all those to which it leads, except kube-proxy's.
   func refusals(from first: Chain) -> [RefusingRule] {
     var reached = [first]
     var visited: Set = [first.name]
     var place = 0
     while place < reached.count {
-      for name in reached[place].rules.flatMap(\.targets) where visited.insert(name).inserted {
+      for name in reached[place].rules.flatMap(\.targets)
+      where !name.hasPrefix("KUBE-") && visited.insert(name).inserted {
         reached += chains.filter { $0.table == first.table && $0.name == name }
       }
       place += 1

@@ -95,6 +95,34 @@ def test_foreign_writes(cluster: Cluster, mode: str) -> None:
 
 
 @pytest.mark.shape(PAIR)
+def test_foreign_rules(cluster: Cluster) -> None:
+    """Rules that nft has written into the shared tables disturb nothing, and `stop` still removes Kubernetes's."""
+    server, worker = cluster.machines[0], cluster.worker
+    cluster.type(server, "muster set kube-proxy.proxy-mode=iptables")
+    worker.shell(
+        "nft 'add chain ip nat vpn; add rule ip nat vpn meta mark 4 masquerade; add rule ip nat POSTROUTING jump vpn;"
+        " add chain ip filter vpn; add rule ip filter vpn ct state new return; add rule ip filter INPUT jump vpn'"
+    )
+    require("iptables refuses both tables", worker.shell("iptables-save").count("is incompatible") == 2)
+    worker.shell("iptables -F FORWARD")
+    cluster.type(worker, "muster restart kube-proxy")
+    before = kube_proxy(worker)
+    wait_until("muster's exceptions", lambda: "muster-pods-" in worker.shell("iptables -S FORWARD"), pause=1)
+    for _ in range(15):
+        worker.shell(f"curl --silent --show-error --max-time 5 {WEB}; sleep 1")
+    require("kube-proxy goes on", before == kube_proxy(worker))
+    require_health(server)
+    require("the doctor reads the firewall", "cannot be read" not in worker.attempt("muster doctor --all")[1])
+
+    cluster.type(worker, "muster stop")
+    rules = worker.shell("nft list ruleset")
+    require("only the other program's rules stay", "KUBE-" not in rules and rules.count("jump vpn") == 2)
+    worker.shell("nft flush ruleset")
+    cluster.type(worker, "muster start")
+    cluster.wait_until_whole(server)
+
+
+@pytest.mark.shape(PAIR)
 def test_saved_firewall(cluster: Cluster) -> None:
     """The doctor names a saved ruleset that will not load, and a unit that has failed. Its cure works."""
     server, worker = cluster.machines[0], cluster.worker

@@ -60,10 +60,11 @@ struct ForeignWriteTests {
       }
       """
     #expect(
-      ServiceTables.removal(ofChainsIn: listing, table: "ip filter") == [
-        "delete rule ip filter INPUT handle 5", "flush chain ip filter KUBE-FIREWALL",
-        "delete chain ip filter KUBE-FIREWALL",
-      ])
+      IptablesTable("filter", isIPv6: false)
+        .removal(ofChainsIn: listing, where: ServiceTables.isOwn) == [
+          "delete rule ip filter INPUT handle 5", "flush chain ip filter KUBE-FIREWALL",
+          "delete chain ip filter KUBE-FIREWALL",
+        ])
   }
 
   @Test("The hostPorts of another runtime are not taken for muster's")

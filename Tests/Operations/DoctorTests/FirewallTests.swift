@@ -10,6 +10,30 @@ extension FirewallFacts {
 
 @Suite("The doctor's search for a firewall")
 struct FirewallTests {
+  @Test("A filter table that iptables cannot read counts as nft lists it, without kube-proxy")
+  func unreadableFilter() {
+    var facts = FirewallFacts(
+      nftables: """
+        table ip filter {
+          chain INPUT {
+            type filter hook input priority filter; policy drop;
+            ct state established accept
+          }
+          chain FORWARD {
+            type filter hook forward priority filter; policy accept;
+            jump KUBE-FIREWALL
+          }
+          chain KUBE-FIREWALL {
+            ip daddr 127.0.0.0/8 drop
+          }
+        }
+        """)
+    #expect(facts.firewalls(at: .input, isOfPods: true) == [])
+    facts.isFilterOfNftables = true
+    #expect(facts.firewalls(at: .input, isOfPods: true) == [.nftables("ip filter INPUT")])
+    #expect(facts.firewalls(at: .forward, isOfPods: true) == [])
+  }
+
   private static let ruleset = """
     table inet muster {
       chain forwarded {

@@ -68,6 +68,18 @@ struct NetworkKeeperTests {
     }
   }
 
+  @Test("Another program's rule fails nothing, and the other chains get muster's exceptions")
+  func foreignRule() async throws {
+    try await withNetwork { node, bench in
+      node.machine.facts.withLock { $0["nft wrote filter INPUT"] = "" }
+      await bench.pass(.seconds(100))
+      let chains = node.machine.facts.value.keys.filter { $0.hasPrefix("rule ") }
+        .map { $0.split(separator: " ")[1] }
+      let writes = node.machine.calls.value.count { $0.name.hasPrefix("iptables-restore") }
+      #expect(Set(chains) == ["FORWARD", "OUTPUT"] && writes == 1 && bench.alerts == [])
+    }
+  }
+
   @Test("A kernel without nftables is named, with all that iptables says")
   func kernel() async throws {
     try await withNetwork { node, bench in

@@ -56,6 +56,15 @@ extension FakePrograms {
   }
 
   func nft() throws -> String {
+    if let chain = lines.last, chain.hasPrefix("delete chain ip ") {
+      self["nft wrote \(chain.dropFirst("delete chain ip ".count))"] = nil
+      return ""
+    }
+    if words.contains("chain") { return "" }
+    if words.contains("--handle") {
+      let chains = facts("nft wrote \(words.last ?? "")").map(\.name) + ["KUBE-SEP-1"]
+      return chains.reversed().map { "chain \($0) { # handle 1\n" }.joined()
+    }
     guard onlyReads else {
       let fact = lines[0] == "table inet muster" ? "network table" : "policy table"
       self[fact] = input.contains("{") ? input : nil
@@ -77,10 +86,18 @@ extension FakePrograms {
     return #"{"nftables": [\#(items.joined(separator: ","))]}"#
   }
 
-  func iptables() -> String {
+  /// The fact `nft wrote TABLE CHAIN` stands for a rule that iptables cannot read.
+  func iptables() throws -> String {
+    let table = words.drop { $0 != "-t" }.dropFirst().first ?? "filter"
+    let chain = words.drop { $0 != "-S" }.dropFirst().first
+    let unreadable = facts("nft wrote \(table)").map(\.name)
+    if onlyReads, chain.map(unreadable.contains) ?? !unreadable.isEmpty {
+      throw Failure("table `\(table)' is incompatible, use 'nft' tool.")
+    }
     for line in lines where line.hasPrefix("-") {
       self["rule \(line.dropFirst(3))"] = line.hasPrefix("-D") ? nil : ""
     }
-    return facts("rule").map { "-A \($0.name)\n" }.joined()
+    let rules = facts("rule").map(\.name).filter { $0.hasPrefix(chain ?? "") }
+    return rules.map { "-A \($0)\n" }.joined()
   }
 }

@@ -55,7 +55,7 @@ struct FakePrograms {
     case "nft" where words.last == "firewalld": return self["firewalld"] ?? ""
     case "nft": return try nft()
     case "firewall-cmd": self["firewall-cmd \(words.last ?? "")"] = ""
-    case "iptables", "iptables-restore": return iptables()
+    case "iptables", "iptables-restore": return try iptables()
     case "curl":
       if let answer = self["receiver answers"] { return answer }
       if !onlyReads { self["message"] = "delivered" }
