@@ -62,12 +62,17 @@ struct ServiceRulesKeeper: Keeper {
       return
     }
     last = (process, tables)
-    let isDue = pacing.isDue(isFailing: harm != nil, at: pass.clock.now)
-    guard let cause, isDue || isReloaded else { return }
+    let step = pacing.step(isHarmed: harm != nil, at: pass.clock.now)
+    if step == .giveUp, let harm {
+      pass.report(RepairPacing.alert(condition, on: pass.node, givingUp: harm))
+    }
+    guard let cause, step == .repair || isReloaded else { return }
     var failure: (any Error)?
     do {
-      if isDue { try await tables?.removeUnreadableChains() }
-      if isDue { try await tables?.removeEmptiedTables() }
+      if step == .repair {
+        try await tables?.removeUnreadableChains()
+        try await tables?.removeEmptiedTables()
+      }
     } catch {
       failure = error
     }

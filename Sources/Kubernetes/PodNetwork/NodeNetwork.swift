@@ -274,8 +274,9 @@ package struct NodeNetwork: Sendable {
     var lines: [String] = []
     // Peers take packets only from the node's address. While the link lacks that, nothing changes.
     let actualSource = link == nil ? nil : try KernelNetwork.tunnelSource()
+    // A further address, as a DHCP client gives to every device, does no harm.
     let isRight = tunnel.map {
-      $0.hosts == Set(layout.addresses) && (link == nil || actualSource == layout.host)
+      $0.hosts.isSuperset(of: layout.addresses) && (link == nil || actualSource == layout.host)
     }
     if isRight != true {
       let source = link != nil ? " local \(layout.host)" : layout.host.isIPv6 ? " local ::" : ""

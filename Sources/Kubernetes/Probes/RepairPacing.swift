@@ -1,24 +1,45 @@
 package import Basics
+package import Projections
 
-/// Allows a repair at once, and ever more rarely while it does not help.
+/// The law for every repair that disturbs pods. It follows only a trial that has shown harm, it
+/// waits longer each time, and it stops after three repairs that have not helped.
 package struct RepairPacing: Sendable {
-  private static let firstPause = Duration.seconds(30)
-  private static let longestPause = Duration.seconds(3600)
+  package enum Step: Sendable { case wait, repair, giveUp }
 
-  private var pause = firstPause
-  private var next: Instant?
+  /// The time that each repair gets to help.
+  private static let pauses: [Duration] = [.seconds(30), .seconds(60), .seconds(120)]
+  /// A repair has helped once no trial has shown harm for this long. A shorter gap proves nothing,
+  /// since a trial that the repair interrupts takes some time to fail again.
+  private static let calmTime = Duration.seconds(60)
+
+  private var repairs = 0
+  private var next = Instant.zero
+  private var calmSince: Instant?
 
   package init() {}
 
-  /// Returns whether to repair now.
-  package mutating func isDue(isFailing: Bool, at now: Instant) -> Bool {
-    guard isFailing else {
-      self = RepairPacing()
-      return false
+  /// Returns what to do after a trial.
+  package mutating func step(isHarmed: Bool, at now: Instant) -> Step {
+    guard isHarmed else {
+      let since = calmSince ?? now
+      calmSince = since
+      if now - since >= Self.calmTime { self = RepairPacing() }
+      return .wait
     }
-    if let next, now < next { return false }
-    next = now + pause
-    pause = min(pause * 2, Self.longestPause)
-    return true
+    calmSince = nil
+    guard now >= next else { return .wait }
+    guard repairs < Self.pauses.count else { return .giveUp }
+    next = now + Self.pauses[repairs]
+    repairs += 1
+    return .repair
+  }
+
+  /// Returns the report for `giveUp`.
+  package static func alert(_ id: ConditionID, on node: String, givingUp harm: String) -> Alert {
+    Alert(
+      id, of: node,
+      text: "on \(node), \(harm). Three repairs have not helped, so muster has stopped them",
+      fix: "on \(node), look for the cause: muster doctor; nft list ruleset. Then allow new "
+        + "repairs: systemctl restart muster")
   }
 }

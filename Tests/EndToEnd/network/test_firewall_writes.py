@@ -20,8 +20,8 @@ WRITES = {
         "iptables-restore /root/rules.v4",
         # These leave the tables in place, so only a trial finds them.
         "iptables-restore --noflush /root/rules.v4",
-        "iptables -t nat -F",
         FLUSH_HOST_PORTS,
+        "iptables -t nat -F",
         "nft flush ruleset",
     ],
     "nftables": ["nft -f /root/rules.nft", "nft flush table ip kube-proxy", "nft flush ruleset"],

@@ -18,7 +18,8 @@ struct ServiceProbe: Keeper {
 
   private var services: Check
   private var hostPorts: Check
-  private var hostPortPacing = RepairPacing()
+  /// By the sandbox, since each has rules of its own.
+  private var hostPortPacings: [String: RepairPacing] = [:]
 
   /// A watch that has failed takes some time to come back.
   private static let listGracePeriod = Duration.seconds(60)
@@ -76,14 +77,26 @@ struct ServiceProbe: Keeper {
     let ports = hasPlace ? try await PublishedPort.all() : []
     targets = ports.map { ForwardedAddress(of: $0.sandbox, at: $0.address, to: [$0.pod]) }
     await hostPorts.attempt(targets, &pass) { describe("a hostPort", $0, $1) }
-    guard hostPortPacing.isDue(isFailing: hostPorts.isFailing, at: pass.clock.now),
-      let port = hostPorts.trial.suspect
-    else { return }
-    pass.logger.info(
-      "the hostPort \(port.address.port) does not answer; its rules are written anew")
-    shared.probeRequests.withLock { requests in
-      requests.brokenSandboxes.insert(port.owner)
-      requests.repair = true
+    repairHostPorts(of: Set(ports.map(\.sandbox)), &pass)
+  }
+
+  private mutating func repairHostPorts(of sandboxes: Set<String>, _ pass: inout KeeperPass) {
+    let dead = hostPorts.isFailing ? hostPorts.trial.suspect : nil
+    hostPortPacings = hostPortPacings.filter { sandboxes.contains($0.key) }
+    for sandbox in sandboxes {
+      let step = hostPortPacings[sandbox, default: RepairPacing()]
+        .step(isHarmed: sandbox == dead?.owner, at: pass.clock.now)
+      guard step != .wait, let dead else { continue }
+      let harm = "the hostPort \(dead.address.port) does not answer"
+      guard step == .repair else {
+        pass.report(RepairPacing.alert(condition, on: pass.node, givingUp: harm))
+        continue
+      }
+      pass.logger.info("\(harm); its rules are written anew")
+      shared.probeRequests.withLock { requests in
+        requests.brokenSandboxes.insert(sandbox)
+        requests.repair = true
+      }
     }
   }
 

@@ -80,6 +80,18 @@ struct NetworkKeeperTests {
     }
   }
 
+  @Test("Another program's address on the tunnel is no reason to replace it")
+  func foreignAddress() async throws {
+    try await withNetwork { node, bench in
+      await bench.pass(.seconds(1))
+      node.machine.facts.withLock {
+        $0["address muster0"]? += #", {"local": "169.254.7.7", "scope": "global"}"#
+      }
+      await bench.pass(.seconds(40))
+      #expect(node.machine.facts.value["address muster0"]?.contains("169.254.7.7") == true)
+    }
+  }
+
   @Test("A kernel without nftables is named, with all that iptables says")
   func kernel() async throws {
     try await withNetwork { node, bench in

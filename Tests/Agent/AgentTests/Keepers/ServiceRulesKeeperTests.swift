@@ -103,20 +103,4 @@ struct ServiceRulesKeeperTests {
       #expect(restarts(on: node) == 1)
     }
   }
-
-  @Test("A Service that no restart cures causes ever fewer, and the next fault one at once")
-  func pacing() async throws {
-    try await withKeeper { node, bench in
-      shared.note(hasDeadService: true, by: "probe")
-      await bench.pass(.seconds(1))
-      #expect(restarts(on: node) == 1)
-      await bench.pass(.seconds(600))
-      #expect(restarts(on: node) == 5)
-      for isDead in [false, true] {
-        shared.note(hasDeadService: isDead, by: "probe")
-        await bench.pass(.seconds(1))
-      }
-      #expect(restarts(on: node) == 6)
-    }
-  }
 }

@@ -57,7 +57,9 @@ extension FakePrograms {
 
   func nft() throws -> String {
     if let chain = lines.last, chain.hasPrefix("delete chain ip ") {
-      self["nft wrote \(chain.dropFirst("delete chain ip ".count))"] = nil
+      // A rule that is written `again` comes back at once.
+      let fact = "nft wrote \(chain.dropFirst("delete chain ip ".count))"
+      if self[fact] != "again" { self[fact] = nil }
       return ""
     }
     if words.contains("chain") { return "" }
