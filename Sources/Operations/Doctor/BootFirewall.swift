@@ -10,11 +10,11 @@ struct BootFirewall: Sendable {
   var failedUnits: ReadResult<[String]> = .absent
 
   /// Those of Debian's iptables-persistent and nftables, and of RHEL's services.
-  private static let iptablesFiles = [
-    "/etc/iptables/rules.v4", "/etc/iptables/rules.v6", "/etc/sysconfig/iptables",
-    "/etc/sysconfig/ip6tables",
+  private static let places: [(path: String, format: SavedFirewall.Format)] = [
+    ("/etc/iptables/rules.v4", .iptables), ("/etc/iptables/rules.v6", .ip6tables),
+    ("/etc/sysconfig/iptables", .iptables), ("/etc/sysconfig/ip6tables", .ip6tables),
+    ("/etc/nftables.conf", .nftables), ("/etc/sysconfig/nftables.conf", .nftables),
   ]
-  private static let nftablesFiles = ["/etc/nftables.conf", "/etc/sysconfig/nftables.conf"]
   private static let units = [
     "netfilter-persistent", "nftables", "iptables", "ip6tables", "ufw", "firewalld",
   ].map { $0 + ".service" }
@@ -38,17 +38,13 @@ struct BootFirewall: Sendable {
   }
 
   private static func savedFiles() async throws -> [SavedFirewall] {
-    var files = try await read(iptablesFiles, as: .iptables)
-    for main in try await read(nftablesFiles, as: .nftables) {
-      let included = includes(in: main.text).flatMap(paths(matching:))
-      var parts = try await [main] + read(included, as: .nftables)
-      if LocalMachine.find("nft") != nil {
-        let check = try await LocalMachine.attempt(["nft", "--check", "-f", main.path], options)
-        let error = check.errors.split(separator: "\n").first { $0.firstRange(of: "Error") != nil }
-        let culprit = parts.firstIndex { error?.hasPrefix($0.path + ":") == true } ?? 0
-        if check.code != 0 { parts[culprit].refusal = error.map(String.init) ?? check.summary }
-      }
-      files += parts
+    var files: [SavedFirewall] = []
+    for (path, format) in places {
+      guard var main = try await read([path], as: format).first else { continue }
+      let parts = try await read(includes(in: main.text).flatMap(paths(matching:)), as: format)
+      let isMixed = ([main] + parts).contains(where: \.hasRulesOfKubernetes)
+      main.trial = await main.tried(isMixed: isMixed, options)
+      files += [main] + parts
     }
     return files
   }

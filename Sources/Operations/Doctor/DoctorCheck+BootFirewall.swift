@@ -2,12 +2,13 @@
 
 import Membership
 import PlainText
+import Platform
 
 extension DoctorCheck {
   static let bootFirewall = [
     DoctorCheck("NET-09", "the saved firewall") { facts in
       switch facts.bootFirewall.files {
-      case .value(let files): verdict(onSaved: files)
+      case .value(let files): verdict(onSaved: files, needsIptables: !facts.hasProxyTable)
       case .absent: .skip("no pod can run here")
       case .unreadable(let why), .unusable(let why): .skip("it cannot be read: \(why)")
       }
@@ -21,38 +22,60 @@ extension DoctorCheck {
     },
   ]
 
-  private static func verdict(onSaved files: [SavedFirewall]) -> Verdict {
+  private static func verdict(onSaved files: [SavedFirewall], needsIptables: Bool) -> Verdict {
     guard !files.isEmpty else { return .skip("this machine has none") }
-    let mixed = files.filter(\.hasRulesOfKubernetes)
-    let refusals = files.compactMap { file in
-      file.obstacle.map { escapedForDisplay("The next boot loads no rule of \(file.path): \($0)") }
-    }
-    guard !mixed.isEmpty else {
-      guard let refused = files.first(where: { $0.obstacle != nil }) else {
-        return .pass("it has no rules of Kubernetes")
+    var harms: [String] = []
+    var doubts: [String] = []
+    var next: String?
+    for file in files {
+      switch file.trial {
+      case .refused(let why):
+        harms.append("In a trial of the next boot, \(file.path) does not load: \(why)")
+        next = next ?? file.check.map { shellQuoted($0) }.joined(separator: " ")
+      case .blocksKubeProxy where needsIptables:
+        harms.append(
+          "Once \(file.path) is loaded, kube-proxy cannot start: iptables cannot read the chain "
+            + "POSTROUTING of the table nat. Move that chain's rules into a table of your own")
+        next = next ?? "grep -n -A 9 'chain POSTROUTING' \(shellQuoted(file.path))"
+      case .unknown(let why): doubts.append("\(file.path) cannot be tried: \(why)")
+      default: break
       }
-      return .warn(refusals.joined(separator: "\n  "), next: refused.checking)
     }
-    let paths = joinedList(mixed.map { escapedForDisplay($0.path) }, "and")
-    let lines =
-      ["the rules of Kubernetes were saved with yours, in \(paths)"]
-      + (refusals.isEmpty ? ["They are outdated whenever they are loaded"] : refusals)
-      + ["The command below deletes their chains there. Repeat it whenever you save the firewall"]
-    let fix = mixed.map(\.cleaning).joined(separator: " && ")
-    return Verdict(
-      level: refusals.isEmpty ? .warn : .fail, finding: lines.joined(separator: "\n  "), fix: fix)
+    let mixed = files.filter(\.hasRulesOfKubernetes)
+    guard let next = mixed.first?.search ?? next else {
+      guard let doubt = doubts.first else {
+        return .pass("it loads, and has no rules of Kubernetes")
+      }
+      return .skip(escapedForDisplay(doubt))
+    }
+    let lines = (advice(on: mixed) + harms).map { escapedForDisplay($0) }
+    return .problem(
+      lines.joined(separator: "\n  "), fails: !mixed.isEmpty && !harms.isEmpty, next: next)
+  }
+
+  /// Returns the lines about the files that have rules of Kubernetes; none without such files.
+  private static func advice(on mixed: [SavedFirewall]) -> [String] {
+    guard !mixed.isEmpty else { return [] }
+    return [
+      "the rules of Kubernetes were saved with yours, in \(joinedList(mixed.map(\.path), "and"))",
+      "Keep only your own rules or your own table there, as the manual's page Firewall shows",
+    ]
   }
 
   private static func verdict(onFailed units: [String], _ files: [SavedFirewall]) -> Verdict {
     guard !units.isEmpty else { return .pass("none has failed") }
-    let finding =
-      "\(joinedList(units, "and")) failed, so ports that you have closed may be open"
+    let lines =
+      ["\(joinedList(units, "and")) failed, so ports that you have closed may be open"]
+      + advice(on: files.filter(\.hasRulesOfKubernetes)).map { escapedForDisplay($0) }
     let restart = "systemctl restart " + units.joined(separator: " ")
-    let cleanings = files.filter(\.hasRulesOfKubernetes).map(\.cleaning)
-    guard cleanings.isEmpty else {
-      return .fail(finding, fix: (cleanings + [restart]).joined(separator: " && "))
-    }
     let journal = "journalctl --boot --no-pager" + units.map { " --unit \($0)" }.joined()
-    return .fail(finding, next: "\(restart) || \(journal)")
+    return .fail(lines.joined(separator: "\n  "), next: "\(restart) || \(journal)")
+  }
+}
+
+extension DoctorFacts {
+  /// Whether kube-proxy runs in the mode `nftables`.
+  fileprivate var hasProxyTable: Bool {
+    firewalls.contains { $0.nftables.firstRange(of: " kube-proxy {") != nil }
   }
 }

@@ -5,13 +5,22 @@ import Platform
 /// If it was saved while Kubernetes ran, it has the rules of Kubernetes, too. Those are outdated at
 /// the next boot, and some of them make the loader refuse the whole file.
 struct SavedFirewall: Sendable {
-  enum Format: Sendable { case iptables, nftables }
+  enum Format: Sendable { case iptables, ip6tables, nftables }
+
+  /// What came of loading it in an empty network namespace.
+  enum Trial: Equatable, Sendable {
+    case loads
+    case refused(String)
+    /// It loads, but iptables cannot list the chain with which kube-proxy tries the kernel.
+    case blocksKubeProxy
+    case unknown(String)
+  }
 
   let path: String
   let format: Format
   let text: String
-  /// Why `nft --check` refuses it; nil if it does not, or was not asked.
-  var refusal: String?
+  /// Nil for a file that another one includes.
+  var trial: Trial?
 
   /// What the names of the chains of kube-proxy, the kubelet and portmap begin with.
   private static let chains = ["KUBE-", "CNI-HOSTPORT-", "CNI-DN-"]
@@ -19,13 +28,10 @@ struct SavedFirewall: Sendable {
   /// What the comments of muster's rules in the chains of iptables begin with.
   private static let comment = "muster-pods-"
 
-  private var lines: [Substring] { text.split(separator: "\n").filter { $0.first != "#" } }
-
-  /// Whether `cleaning` would delete something.
   var hasRulesOfKubernetes: Bool {
-    let leads = format == .iptables ? ["-A ", "-j ", "-g "] : ["chain ", "jump ", "goto "]
+    let leads = format == .nftables ? ["chain ", "jump ", "goto "] : ["-A ", "-j ", "-g "]
     let marks = leads.flatMap { lead in Self.chains.map { lead + $0 } } + [Self.comment]
-    return lines.contains { line in
+    return text.split(separator: "\n").filter { $0.first != "#" }.contains { line in
       let words = line.split(separator: " ")
       return marks.contains { line.firstRange(of: $0) != nil }
         || Self.chains.contains { line.hasPrefix(":" + $0) }
@@ -33,30 +39,23 @@ struct SavedFirewall: Sendable {
     }
   }
 
-  /// Why the next boot will load none of its rules; nil if nothing is known against that.
-  var obstacle: String? {
-    let hasCounters = lines.contains { line in
-      ["-A KUBE-", "-m nfacct"].allSatisfy { line.firstRange(of: $0) != nil }
-    }
-    return hasCounters ? "kube-proxy's rules name counters that do not exist then" : refusal
+  /// The command that shows the lines with the names of Kubernetes and muster.
+  var search: String {
+    let names = Self.chains + ["muster", "kube-proxy", "cni_hostport"]
+    return "grep -nE '\(names.joined(separator: "|"))' \(shellQuoted(path))"
   }
 
-  /// The command that shows all that nft refuses in it.
-  var checking: String { "nft --check -f \(shellQuoted(path))" }
+  /// The command that loads it, without the path.
+  var loader: [String] {
+    switch format {
+    case .iptables: ["iptables-restore"]
+    case .ip6tables: ["ip6tables-restore"]
+    case .nftables: ["nft", "-f"]
+    }
+  }
 
-  /// The command that leaves only the operator's rules in the file, and keeps a copy of it.
-  ///
-  /// It does not save the running firewall, which lacks those rules after a boot that has failed.
-  var cleaning: String {
-    let chain = "(\(Self.chains.joined(separator: "|")))"
-    let table = "(\(Self.tables.joined(separator: "|")))"
-    let script =
-      switch format {
-      case .iptables: "/(^:|-[Ajg] )\(chain)|\(Self.comment)/d"
-      case .nftables:
-        #"/^table \w+ \#(table) \{/,/^\}/d; /^\s*chain \#(chain)/,/^\s*\}/d; "#
-          + "/(jump|goto) \(chain)|\(Self.comment)/d"
-      }
-    return "sed -i.bak -E '\(script)' \(shellQuoted(path))"
+  /// The command that only checks it against the running machine.
+  var check: [String] {
+    [loader[0], format == .nftables ? "--check" : "--test"] + loader.dropFirst() + [path]
   }
 }

@@ -1,7 +1,6 @@
 """Services and hostPorts come back after foreign writes to the firewall, and a saved firewall loads at a boot."""
 
 import json
-import re
 import time
 
 import pytest
@@ -13,6 +12,7 @@ from support.probe import WEB
 
 REPAIR_LIMIT = 60
 SAVE = "iptables-save >/root/rules.v4; (echo flush ruleset; nft list ruleset) >/root/rules.nft"
+SAVE_OWN = "(echo 'table inet own; delete table inet own'; nft list table inet own) >/etc/nftables.conf"
 FLUSH_HOST_PORTS = "iptables -t nat -S | sed -n 's/^-N CNI-DN-/-F CNI-DN-/p' | xargs -L1 iptables -t nat"
 # For each mode of kube-proxy, what an operator may do with rules that were saved before a pod was replaced.
 WRITES = {
@@ -51,14 +51,6 @@ def answers(worker: Machine) -> bool:
 
 def kube_proxy(machine: Machine) -> str:
     return machine.shell("systemctl show --property MainPID muster-kube-proxy")
-
-
-def fix(machine: Machine, check: str) -> str:
-    """Returns the command that a check of the doctor prints."""
-    printed = machine.attempt(f"muster doctor --check {check}")[1]
-    match = re.search(r"fix: (.*)", printed)
-    assert match, printed
-    return match[1]
 
 
 @pytest.mark.shape(PAIR)
@@ -124,26 +116,35 @@ def test_foreign_rules(cluster: Cluster) -> None:
 
 @pytest.mark.shape(PAIR)
 def test_saved_firewall(cluster: Cluster) -> None:
-    """The doctor names a saved ruleset that will not load, and a unit that has failed. Its cure works."""
+    """The doctor names a saved ruleset that will not load, and a unit that has failed. The manual's way works."""
     server, worker = cluster.machines[0], cluster.worker
     # A reused cluster may have the other mode, whose saved rules load.
     cluster.type(server, "muster set kube-proxy.proxy-mode=iptables")
     wait_until("kube-proxy's counters", lambda: "-m nfacct" in worker.shell("iptables-save"), seconds=60, pause=1)
     chain = "add chain inet own input { type filter hook input priority 10; }"
-    worker.shell(f"nft 'add table inet own; {chain}; add rule inet own input tcp dport 23 drop'")
+    own = f"nft 'add table inet own; {chain}; add rule inet own input tcp dport 23 drop'"
+    worker.shell(own)
     worker.shell("(echo flush ruleset; nft list ruleset) >/etc/nftables.conf; systemctl enable nftables")
     worker.sync()
-    expect("the doctor warns", worker, "muster doctor --check NET-09", "loads no rule of /etc/nftables.conf", code=1)
-    cleaning = fix(worker, "NET-09")
+    check = "muster doctor --all --check NET-09"
+    expect("the doctor warns", worker, check, "/etc/nftables.conf does not load", "only your own", code=1)
     worker.power_off()
     worker.boot()
     expect("the doctor names the unit", worker, "muster doctor --check NET-10", "nftables.service failed", code=1)
-    cure = fix(worker, "NET-10")
-    require("the cure begins with the command of the warning", cure.startswith(cleaning))
-    cluster.type(worker, cure)
+
+    # The owner's rule of iptables, as `nft list ruleset` saves it.
+    shared = "table ip nat { chain POSTROUTING { type nat hook postrouting priority 100; masquerade; }; }"
+    worker.shell("cat >/etc/nftables.conf", stdin=shared + "\n")
+    expect("a file that loads may still end kube-proxy", worker, check, "kube-proxy cannot start")
+    require("the trial loads nothing here", "incompatible" not in worker.shell("iptables -t nat -S 2>&1"))
+    worker.shell("cat >/etc/nftables.conf", stdin="table inet own { chain c { iif muster0 accept; }; }\n")
+    expect("a device of the machine is no fault", worker, check, "only the running machine")
+
+    worker.shell(own)
+    cluster.type(worker, SAVE_OWN)
+    expect("the file is clean", worker, check, "it loads, and has no rules of Kubernetes")
+    cluster.type(worker, "nft delete table inet own; systemctl restart nftables")
     expect("the operator's rule is back", worker, "nft list table inet own", "tcp dport 23 drop")
-    expect("the file is clean", worker, "muster doctor --all --check NET-09", "no rules of Kubernetes")
-    # The cure has flushed the ruleset, and the server may not know of that yet.
     expect("the worker forwards Services", worker, f"curl --silent --show-error --max-time 2 {WEB}", "web")
     cluster.wait_until_whole(server)
     worker.shell("systemctl disable nftables; nft delete table inet own")

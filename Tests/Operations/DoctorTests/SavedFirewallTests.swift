@@ -1,5 +1,3 @@
-import Foundation
-import Platform
 import Testing
 
 @testable import Doctor
@@ -39,34 +37,46 @@ struct SavedFirewallTests {
     """
 
   static let mixed = SavedFirewall(
-    path: "/etc/iptables/rules.v4", format: .iptables, text: iptables.replacing("+", with: ""))
+    path: "/etc/iptables/rules.v4", format: .iptables, text: iptables.replacing("+", with: ""),
+    trial: .refused("no such counter"))
 
-  @Test("The printed command leaves exactly the operator's rules", arguments: [true, false])
-  func cleaning(isIptables: Bool) async throws {
-    let marked = isIptables ? Self.iptables : Self.nftables
-    let path = NSTemporaryDirectory() + "saved rules \(UUID())"
-    defer { for name in [path, path + ".bak"] { unlink(name) } }
-    func saved() throws -> SavedFirewall {
-      SavedFirewall(
-        path: path, format: isIptables ? .iptables : .nftables,
-        text: try PathReader.text(of: path) ?? "")
-    }
-    try marked.replacing("+", with: "").write(toFile: path, atomically: false, encoding: .utf8)
-    let before = try saved()
-    try await LocalMachine.run(["sh", "-c", before.cleaning])
-    let after = try saved()
-    let own = marked.split(separator: "\n").filter { $0.first != "+" }
-    #expect(after.text.split(separator: "\n") == own)
-    #expect(before.hasRulesOfKubernetes && !after.hasRulesOfKubernetes && after.obstacle == nil)
+  private func finding(_ id: String, _ file: SavedFirewall, running ruleset: String = "") throws
+    -> Diagnosis.Finding
+  {
+    var facts = DoctorTests.healthyFacts()
+    facts.bootFirewall = BootFirewall(files: .value([file]), failedUnits: .value(["a.service"]))
+    facts.firewalls = [FirewallFacts(nftables: ruleset)]
+    return try #require(Diagnosis(facts, only: id).findings.first)
   }
 
-  @Test("The cure of a failed unit cleans the file first")
-  func failedUnit() throws {
-    var facts = DoctorTests.healthyFacts()
-    facts.bootFirewall = BootFirewall(
-      files: .value([Self.mixed]), failedUnits: .value(["a.service"]))
-    let found = try #require(Diagnosis(facts, only: "NET-10").findings.first)
-    #expect(found.fix == Self.mixed.cleaning + " && systemctl restart a.service")
+  @Test("The rules of Kubernetes are told from the operator's", arguments: [true, false])
+  func owners(isIptables: Bool) {
+    let lines = (isIptables ? Self.iptables : Self.nftables).split(separator: "\n")
+    func isMixed(_ lines: [Substring]) -> Bool {
+      let text = lines.joined(separator: "\n").replacing("+", with: "")
+      return SavedFirewall(path: "/a", format: isIptables ? .iptables : .nftables, text: text)
+        .hasRulesOfKubernetes
+    }
+    #expect(isMixed(lines) && !isMixed(lines.filter { $0.first != "+" }))
+  }
+
+  @Test("No printed command changes the file", arguments: ["NET-09", "NET-10"])
+  func noEdit(id: String) throws {
+    let found = try finding(id, Self.mixed)
+    #expect(found.level == .fail && "\(found)".contains("Keep only your own rules"))
+    #expect(!found.isFix && found.fix?.contains("sed") == false)
+  }
+
+  @Test("Only a file that has loaded passes, and one that ends kube-proxy only without iptables")
+  func verdicts() throws {
+    func level(_ trial: SavedFirewall.Trial, running ruleset: String = "") throws -> Diagnosis.Level
+    {
+      let file = SavedFirewall(path: "/a", format: .nftables, text: "", trial: trial)
+      return try finding("NET-09", file, running: ruleset).level
+    }
+    let trials: [SavedFirewall.Trial] = [.loads, .unknown("a"), .refused("a"), .blocksKubeProxy]
+    #expect(try trials.map { try level($0) } == [.pass, .skip, .warn, .warn])
+    #expect(try level(.blocksKubeProxy, running: "table ip kube-proxy {\n}") == .pass)
   }
 
   @Test("What cannot be read never passes", arguments: ["NET-09", "NET-10"])
