@@ -34,9 +34,9 @@ extension DoctorCheck {
         next = next ?? file.check.map { shellQuoted($0) }.joined(separator: " ")
       case .blocksKubeProxy where needsIptables:
         harms.append(
-          "Once \(file.path) is loaded, kube-proxy cannot start: iptables cannot read the chain "
-            + "POSTROUTING of the table nat. Move that chain's rules into a table of your own")
-        next = next ?? "grep -n -A 9 'chain POSTROUTING' \(shellQuoted(file.path))"
+          "Once \(file.path) is loaded, kube-proxy cannot work: iptables cannot read a rule in the "
+            + "table filter or nat. Move those rules into a table of your own")
+        next = next ?? "grep -n -A 9 -E 'table (ip )?(filter|nat)' \(shellQuoted(file.path))"
       case .unknown(let why): doubts.append("\(file.path) cannot be tried: \(why)")
       default: break
       }

@@ -6,10 +6,16 @@ extension SavedFirewall {
   /// Exit codes that neither the shell nor `unshare` has.
   private static let refusedCode: Int32 = 71
   private static let unlistedCode: Int32 = 72
+  /// Like kube-proxy, it lists one shared chain, and looks for a rule in the others.
   private static let script = """
     "$@" || exit \(refusedCode)
-    case $(iptables --wait -t nat -S POSTROUTING 2>&1) in
-      *"is incompatible"*) exit \(unlistedCode) ;;
+    case $(
+      exec 2>&1
+      iptables --wait -t nat -S POSTROUTING
+      for chain in INPUT FORWARD OUTPUT; do iptables --wait -C $chain -j RETURN; done
+      for chain in PREROUTING OUTPUT; do iptables --wait -t nat -C $chain -j RETURN; done
+    ) in
+      *"is incompatible"* | *"Parsing nftables rule failed"*) exit \(unlistedCode) ;;
     esac
     """
 

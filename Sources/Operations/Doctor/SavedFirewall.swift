@@ -11,7 +11,7 @@ struct SavedFirewall: Sendable {
   enum Trial: Equatable, Sendable {
     case loads
     case refused(String)
-    /// It loads, but iptables cannot list the chain with which kube-proxy tries the kernel.
+    /// It loads, but iptables cannot read a chain that kube-proxy shares.
     case blocksKubeProxy
     case unknown(String)
   }

@@ -132,10 +132,13 @@ def test_saved_firewall(cluster: Cluster) -> None:
     worker.boot()
     expect("the doctor names the unit", worker, "muster doctor --check NET-10", "nftables.service failed", code=1)
 
-    # The owner's rule of iptables, as `nft list ruleset` saves it.
-    shared = "table ip nat { chain POSTROUTING { type nat hook postrouting priority 100; masquerade; }; }"
-    worker.shell("cat >/etc/nftables.conf", stdin=shared + "\n")
-    expect("a file that loads may still end kube-proxy", worker, check, "kube-proxy cannot start")
+    # The owner's rules of iptables, as `nft list ruleset` saves them.
+    for shared in (
+        "table ip filter { chain INPUT { type filter hook input priority 0; ct state established accept; }; }",
+        "table ip nat { chain POSTROUTING { type nat hook postrouting priority 100; masquerade; }; }",
+    ):
+        worker.shell("cat >/etc/nftables.conf", stdin=shared + "\n")
+        expect("a file that loads may still stop kube-proxy", worker, check, "kube-proxy cannot work")
     require("the trial loads nothing here", "incompatible" not in worker.shell("iptables -t nat -S 2>&1"))
     worker.shell("cat >/etc/nftables.conf", stdin="table inet own { chain c { iif muster0 accept; }; }\n")
     expect("a device of the machine is no fault", worker, check, "only the running machine")
