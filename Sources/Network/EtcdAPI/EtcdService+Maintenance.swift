@@ -76,7 +76,7 @@ extension EtcdService {
       status.size.used > status.sizeLimit
       ? "the datastore has \(status.size.used >> 20) MiB, and its limit is "
         + "\(status.sizeLimit >> 20) MiB. Delete objects and compact, or raise the limit: muster "
-        + "policy set datastore-limit SIZE"
+        + "set datastore-limit=SIZE"
       : "this node's disk is full. Make room there"
     return "the alarm NOSPACE ends by itself once there is space, but \(cause)"
   }

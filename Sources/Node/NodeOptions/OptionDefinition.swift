@@ -1,5 +1,5 @@
 // The table of the agent's options. A row gives an option its flag and help, its environment
-// variable, its key in agent.yaml and its line in `config show`.
+// variable, its key in agent.yaml and its line in `agent-options`.
 
 import Basics
 import NodeFiles

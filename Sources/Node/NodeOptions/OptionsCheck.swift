@@ -1,4 +1,4 @@
-// Tells whether an agent would start with some options. `doctor` and `config show` call the same
+// Tells whether an agent would start with some options. `doctor` and `agent-options` call the same
 // functions as the agent's start, so they refuse the same files.
 
 import Basics

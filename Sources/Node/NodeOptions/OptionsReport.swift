@@ -1,4 +1,4 @@
-// The answer of `config show`.
+// The answer of `agent-options`.
 
 package import Membership
 package import NodeFiles

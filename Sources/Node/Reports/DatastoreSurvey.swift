@@ -114,7 +114,7 @@ package struct DatastoreSurvey: Sendable {
     let canRise = cluster.policy.datastoreLimit < Policy.allowedDatastoreLimits.upperBound
     let fix =
       "delete objects that are not needed, and compact: see the manual's page Datastore"
-      + (canRise ? ". Or raise the limit: muster policy set datastore-limit 8GiB" : "")
+      + (canRise ? ". Or raise the limit: muster set datastore-limit=8GiB" : "")
     return share > 1
       ? Problem(.full, "the datastore is full, and takes no writes", fix: fix)
       : Problem(

@@ -24,7 +24,7 @@ package struct SizeExcess {
     let largest = Policy.allowedDatastoreLimits.upperBound
     guard size < Int(largest) << 20 else { return nil }
     let wanted = UInt32((size + size / 4) >> 30 + 1) * 1024
-    return "muster policy set datastore-limit \(SizeText.of(mebibytes: min(wanted, largest)))"
+    return "muster set datastore-limit=\(SizeText.of(mebibytes: min(wanted, largest)))"
   }
 
   /// The refusal to load them.

@@ -21,23 +21,6 @@ struct AgentOptionsCommand: AsyncParsableCommand {
         muster agent-options --config new.yaml
       """)
 
-  @OptionGroup var query: OptionsQuery
-
-  func run() async throws { try await query.run() }
-}
-
-/// An older spelling, which the help does not show.
-struct ConfigShow: AsyncParsableCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "show", abstract: "The same as muster agent-options.", shouldDisplay: false)
-
-  @OptionGroup var query: OptionsQuery
-
-  func run() async throws { try await query.run() }
-}
-
-/// The arguments and the work of both.
-struct OptionsQuery: ParsableArguments {
   @OptionGroup var agent: LocalAgent
   @OptionGroup var file: ConfigFileOption
   @OptionGroup var output: OutputOptions

@@ -49,8 +49,8 @@ enum CommandLineArguments {
     }
     if let name = path.first {
       if clients.contains(name) { return path + options + rest }
-      if !commands.isEmpty, !listsWithArguments.contains(name), let word = rest.first, word != "--"
-      {
+      let takesNoWord = name == "config" || !commands.isEmpty && !listsWithArguments.contains(name)
+      if takesNoWord, let word = rest.first, !word.hasPrefix("-") {
         throw unknown(word, after: path, among: commands)
       }
       return path + withSeparateValues(options + rest)

@@ -16,7 +16,7 @@ struct Config: AsyncParsableCommand {
       Examples:
 
         muster config > kubeconfig
-      """, subcommands: [ConfigShow.self])
+      """)
 
   @OptionGroup var agent: LocalAgent
 

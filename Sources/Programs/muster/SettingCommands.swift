@@ -59,7 +59,7 @@ struct SetCommand: AsyncParsableCommand {
   @OptionGroup var options: SettingOptions
 
   func run() async throws {
-    // `set voters 5`, as `policy set` takes it.
+    // Like `set voters 5`.
     let isPair = settings.count == 2 && !settings.contains { $0.contains("=") }
     var given = try (isPair ? [settings.joined(separator: "=")] : settings).map {
       try GivenSetting($0)
@@ -118,11 +118,7 @@ struct SettingOptions: ParsableArguments {
   {
     let value = given.setting.value ?? row.value(Policy())
     if let why = row.problem(with: value) { throw given.failure(why) }
-    var words = ["--data-dir", agent.directory.path]
-    if yes { words.append("--yes") }
-    if rollout.dryRun { words.append("--dry-run") }
-    if !rollout.reason.isEmpty { words.append("--reason=" + rollout.reason) }
-    try await PolicyCommand.SetPolicy.parse(words + ["--", given.setting.key, value]).run()
+    try await PolicySetter(agent, self).set(row, to: value)
   }
 
   /// Sends the files that settings name, and rolls the settings out.

@@ -29,6 +29,8 @@ enum Suggestions {
       ["uncordon"],
       "after a drain: muster maintenance exit NODE. Else: muster kubectl uncordon NODE"
     ),
+    (["policy set"], "to change the policy: muster set KEY=VALUE"),
+    (["config show"], "for the agent's options: muster agent-options"),
     (["kubeconfig"], "muster config prints it"),
     (["addon", "addons"], "for the add-ons, see: muster help enable"),
     (["crictl"], "for this node's containers: muster ctr containers list"),

@@ -1,6 +1,6 @@
 package import Membership
 
-/// A new value for one setting of the policy, which `muster policy set` previews before it sets it.
+/// A new value for one setting of the policy, which `muster set` previews before it sets it.
 package struct PolicyProposal: Sendable {
   package let name: String
   /// The value as `muster get` prints it.

@@ -21,7 +21,7 @@ extension ProgramInTrouble {
         for (arguments, kept) in [
           (["leave"], "n3"), (["leave", "--local"], "n3"), (["role", "n2", "worker"], "n2"),
           (["remove-node", "n2", "--force", "--reason", "slip"], "n2"),
-          (["policy", "set", "voters", "1"], "the policy"),
+          (["set", "voters", "1"], "the policy"),
         ] {
           let terminal = try PseudoTerminal()
           countdowns.append((terminal, try terminal.startCommand(nodes[2], "2>%", arguments), kept))
@@ -52,7 +52,7 @@ extension ProgramInTrouble {
     func withoutTerminal() async throws {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
-        let outcome = try await nodes[0].run("policy", "set", "voters", "1")
+        let outcome = try await nodes[0].run("set", "voters", "1")
         #expect(outcome.code == 0 && !(outcome.out + outcome.err).contains("Ctrl-C"), "\(outcome)")
       }
     }
@@ -63,7 +63,7 @@ extension ProgramInTrouble {
         let nodes = try await sandbox.startCluster(3)
         let terminal = try PseudoTerminal()
         let sure = try await terminal.startCommand(
-          nodes[0], "2>%", ["policy", "set", "voters", "1", "--yes"]
+          nodes[0], "2>%", ["set", "voters", "1", "--yes"]
         ).result()
         #expect(sure.code == 0, "\(terminal.text)")
         // With a single voter there is no availability to lose.

@@ -28,7 +28,7 @@ extension Program {
       ["events", "--until", "2026-02-30T00:00:00Z"], ["events", "--follow", "--reverse"],
       ["agent", "--cluster-port", "x"], ["token", "revoke"], ["timeline", "x.PNG"],
       ["restart", "--dry-run"], ["rollout", "pause", "-ojson"], ["completion", "csh"],
-      ["policy", "set", "voters"], ["policy", "set", "voters=3", "5"],
+      ["set", "voters"], ["set", "voters=3", "5"],
     ]
 
     @Test("A usage error exits with 2, and prints to standard error only", arguments: usageErrors)

@@ -15,7 +15,7 @@ extension ProgramInTrouble {
         for number in 0..<17 { try await old.putObject("/large/\(number)", value) }
         let file = sandbox.directory.appending(path: "objects").path
         try await old.succeed("datastore", "export", file)
-        let lower = ["policy", "set", "datastore-limit", "16MiB"]
+        let lower = ["set", "datastore-limit=16MiB"]
         try await eventually("a limit below the size gets a warning") {
           try await old.run(lower + ["--dry-run"]).err.contains("it takes no writes")
         }
@@ -25,7 +25,7 @@ extension ProgramInTrouble {
         }
         #expect(try await old.succeed("datastore", "status").contains("MiB of 16 MiB"))
 
-        let command = ["policy", "set", "datastore-limit", "1GiB"]
+        let command = ["set", "datastore-limit=1GiB"]
         for words in [["import", file], ["copy", "--from", "unix://\(old.data)/datastore.sock"]] {
           let refused = try await new.run(["datastore"] + words)
           #expect(refused.code == 1 && refused.err.contains(command.joined(separator: " ")))

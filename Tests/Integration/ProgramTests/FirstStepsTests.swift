@@ -23,7 +23,7 @@ extension Program {
       "bisect": "--expect ha.canLose>=1", "export": "file", "bundle": "file",
       "kubernetes upgrade": "--from folder", "kubernetes flags": "kubelet",
       "maintenance enter": "n2", "maintenance exit": "n2", "token revoke": "0123456789abcdef",
-      "user add": "ann --role view", "user revoke": "ann", "policy set": "voters 3",
+      "user add": "ann --role view", "user revoke": "ann",
       "datastore credentials": "folder", "datastore export": "file",
       "datastore import": "--empty", "datastore copy": "--from http://127.0.0.1:1",
       "images remove": "web:1", "volume move": "shop/data n2", "volume restore": "shop/data",
@@ -50,7 +50,7 @@ extension Program {
           #expect(
             text.contains("muster init --data-dir \(node.data)") && text.contains("muster join"),
             "\(command): \(result)")
-          let showsOptions = ["agent-options", "config show"].contains(command)
+          let showsOptions = command == "agent-options"
           #expect(result.code == (showsOptions ? 0 : 1), "\(command): \(result)")
         }
         #expect(!FileManager.default.fileExists(atPath: node.data))

@@ -101,6 +101,7 @@ extension Program {
         ("set tls-san=a.example", "api-names="), ("set cluster-cidr=10.42.0.0/16", "pod-range"),
         ("set hardenning=on", "did you mean hardening?"), ("set banana=on", "muster help settings"),
         ("set kublet.v=2", "did you mean kubelet.v?"),
+        ("policy set voters 5", "muster set KEY=VALUE"), ("config show", "muster agent-options"),
       ])
     func advice(line: String, advice: String) async throws {
       try await withSandbox { sandbox in
@@ -109,7 +110,7 @@ extension Program {
       }
     }
 
-    @Test("The help describes its own command, and shows no old spelling")
+    @Test("The help describes its own command")
     func help() async throws {
       try await withSandbox { sandbox in
         for command in ["reboot", "restart", "upgrade", "images import", "images remove"] {
@@ -119,11 +120,6 @@ extension Program {
         #expect(try await run("set --help", in: sandbox).lines.count < 50)
         let settings = try await run("help settings", in: sandbox).out
         #expect(settings.contains("voters: ") && !settings.contains("set by"), "\(settings)")
-        for spelling in PublicInterface.oldSpellings {
-          let words = spelling.split(separator: " ")
-          let lines = try await run("help \(words[1])", in: sandbox).lines
-          #expect(lines.count > 5 && !lines.contains { $0.hasPrefix("  \(words[2]) ") }, "\(lines)")
-        }
       }
     }
 
@@ -131,15 +127,10 @@ extension Program {
     func spellings() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        let changes = [
-          ["set", "standbys=1"], ["set", "standbys", "2"], ["policy", "set", "standbys=4"],
-          ["policy", "set", "standbys", "5"],
-        ]
-        for (words, value) in zip(changes, [1, 2, 4, 5]) {
+        for (words, value) in [(["set", "standbys=1"], 1), (["set", "standbys", "2"], 2)] {
           let outcome = try await node.run(words)
           #expect(try await node.succeed("get", "standbys") == "\(value)\n", "\(outcome)")
         }
-        #expect(try await node.succeed("agent-options") == node.succeed("config", "show"))
         let restart = try await node.run("restart", "kubelet").description
         #expect(try await node.run("kubernetes", "restart", "kubelet").description == restart)
       }

@@ -105,7 +105,7 @@ extension Program {
     func textDirection() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        try await node.succeed("policy", "set", "suspect-after", "7s", "--reason", "a\u{202e}b")
+        try await node.succeed("set", "suspect-after", "7s", "--reason", "a\u{202e}b")
         for words in [["events"], ["events", "-o", "json"], ["why", "policy"], ["show", "HEAD"]] {
           let outcome = try await node.run(words)
           #expect(outcome.out.contains(#"a\u202eb"#), "\(words): \(outcome)")

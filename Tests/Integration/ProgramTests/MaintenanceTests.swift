@@ -130,13 +130,13 @@ extension ProgramInTrouble {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
         #expect(try await nodes[0].run("policy").lines.contains { $0.hasPrefix("voters ") })
-        try await nodes[1].succeed("policy", "set", "voters", "1", "--timeout", "30s")
+        try await nodes[1].succeed("set", "voters", "1")
         try await eventually("one node votes") {
           let status = try await nodes[2].status()
           return status.masters.count == 1 && status.standbys.count == 2
         }
-        try await nodes[1].succeed("policy", "set", "voters", "3", "--reason", "back")
-        try await nodes[1].succeed("policy", "set", "suspect-after", "5s")
+        try await nodes[1].succeed("set", "voters", "3", "--reason", "back")
+        try await nodes[1].succeed("set", "suspect-after", "5s")
         try await eventually("three nodes vote again") {
           try await nodes[2].status().highAvailability
         }
@@ -146,7 +146,7 @@ extension ProgramInTrouble {
           ["voters", "2"], ["voters", "x"], ["standbys", "99"], ["suspect-after", "1s"],
           ["spread", "maybe"], ["colour", "red"],
         ] {
-          let outcome = try await nodes[0].run("policy", "set", invalid[0], invalid[1])
+          let outcome = try await nodes[0].run("set", invalid[0], invalid[1])
           #expect(outcome.code == 2, "\(invalid): \(outcome)")
         }
       }

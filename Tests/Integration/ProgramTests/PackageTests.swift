@@ -47,7 +47,7 @@ extension Program {
         var interface = PublicInterface()
         try interface.add(help: help)
         let commands = interface.abstracts.keys
-          .filter { $0 != "muster help" && !PublicInterface.oldSpellings.contains($0) }
+          .filter { $0 != "muster help" }
           .map { $0.replacing(" ", with: "-") }
         #expect(commands.count > 20)
         let pages = commands.map { "man/man1/\($0).1.gz" }

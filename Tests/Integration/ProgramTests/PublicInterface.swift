@@ -23,9 +23,6 @@ struct PublicInterface {
     "get", "user list", "rollout",
   ]
 
-  /// Released commands that the help does not show.
-  static let oldSpellings = ["muster config show", "muster policy set"]
-
   init() {}
 
   /// Collects the interface of a running cluster, and of the source that its program is built from.
@@ -102,9 +99,7 @@ struct PublicInterface {
     let positional = command.arguments?.filter { $0.kind == "positional" } ?? []
     if !positional.isEmpty { lines.insert("arguments \(path) \(positional.count)") }
     abstracts[path] = command.abstract
-    for child in command.subcommands ?? []
-    where child.shouldDisplay ?? true || Self.oldSpellings.contains("\(path) \(child.commandName)")
-    {
+    for child in command.subcommands ?? [] where child.shouldDisplay ?? true {
       add(child, after: path)
     }
   }

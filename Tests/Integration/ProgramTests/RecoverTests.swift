@@ -186,7 +186,7 @@ extension ProgramInTrouble {
         #expect(try await old.object("key") == "old")
         #expect(try await old.stop() == 0)
         try await newer.datastore().put("key", "new")
-        try await newer.succeed("policy", "set", "standbys", "1")
+        try await newer.succeed("set", "standbys", "1")
         #expect(try await newer.object("key") == "new")
         let key = try newer.file("identity/node.key")
         for node in voters.dropFirst() { node.kill() }

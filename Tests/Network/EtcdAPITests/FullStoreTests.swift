@@ -38,7 +38,7 @@ extension DatastoreAPI {
         let disarmed = await #expect(throws: GRPCStatus.self) {
           try await client.call("Maintenance/Alarm") { $0.add(1, 2 as UInt64) }
         }
-        #expect(disarmed?.message.contains("muster policy set datastore-limit") == true)
+        #expect(disarmed?.message.contains("muster set datastore-limit=") == true)
 
         for key in ["a", "b", "c"] {
           try await client.call("KV/Txn") { request in

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 # The commands that change neither a node nor the cluster. Every other one must be in a step of the walk.
 READING = {
-    *["status", "nodes", "health", "doctor", "version", "help", "get", "config", "config show", "what-if"],
+    *["status", "nodes", "health", "doctor", "version", "help", "get", "config", "agent-options", "what-if"],
     *["events", "show", "diff", "blame", "why", "bisect", "timeline", "ui", "provider", "replay", "verify"],
     *["export", "bundle", "examine-log", "apiserver-proxy", "token list", "user list", "policy show", "images list"],
     *["kubernetes status", "kubernetes certificates", "kubernetes flags", "volume list", "digest-folder"],

@@ -124,11 +124,11 @@ def user(world: World) -> None:
     world.type(server, f"muster user revoke {name}")
 
 
-@step("policy set")
+@step("set")
 def policy(world: World) -> None:
     """The number of standbys or the patience with a voter changes."""
     change = world.random.choice(["standbys 0", "standbys 3", "suspect-after 5s", "suspect-after 10s"])
-    world.type(world.server(), f"muster policy set {change} --yes")
+    world.type(world.server(), f"muster set {change} --yes")
 
 
 @step("init")

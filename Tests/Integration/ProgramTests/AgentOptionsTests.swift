@@ -2,8 +2,8 @@ import Foundation
 import Testing
 
 extension Program {
-  @Suite("config show")
-  struct ConfigShowTests {
+  @Suite("agent-options")
+  struct AgentOptionsTests {
     @Test("Each value has its origin, with and without an agent, and edits wait for a restart")
     func origins() async throws {
       try await withSandbox { sandbox in
@@ -13,7 +13,7 @@ extension Program {
           try text.write(toFile: file, atomically: true, encoding: .utf8)
         }
         func expect(_ lines: [String], _ flags: String...) async throws {
-          let text = try await node.run(["config", "show"] + flags).out.replacing(/\ +/, with: " ")
+          let text = try await node.run(["agent-options"] + flags).out.replacing(/\ +/, with: " ")
           for line in lines { #expect(text.contains("\n" + line)) }
         }
         try write("name: file\nhook-timeout: 9s\nfailure-domain: file\nclusterport: 1\n")
@@ -39,7 +39,7 @@ extension Program {
       }
     }
 
-    @Test("doctor and config show refuse the files that the agent refuses, in its words")
+    @Test("doctor and agent-options refuse the files that the agent refuses, in its words")
     func refusals() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
@@ -49,7 +49,7 @@ extension Program {
         func verdicts(_ line: String) async throws -> (CommandResult, CommandResult) {
           try line.write(toFile: file, atomically: true, encoding: .utf8)
           return (
-            try await node.run("doctor", "--check", "DIR-09"), try await node.run("config", "show")
+            try await node.run("doctor", "--check", "DIR-09"), try await node.run("agent-options")
           )
         }
         // The running agent has the flag --name, which takes precedence.
@@ -69,7 +69,7 @@ extension Program {
         #expect(doctor.code == 0 && show.code == 0, "\(doctor) \(show)")
         try FileManager.default.moveItem(atPath: file, toPath: node.data + "/agent.yml")
         try await node.start()
-        for words in [["doctor", "--check", "DIR-09"], ["config", "show"], ["status"]] {
+        for words in [["doctor", "--check", "DIR-09"], ["agent-options"], ["status"]] {
           #expect(try await node.run(words).out.contains("agent.yml is not read"), "\(words)")
         }
       }
