@@ -9,8 +9,8 @@ package enum Pin: String, CaseIterable, Sendable {
   case coredns, helm, restic, lego, traefik
   case metricsServer = "metrics-server"
 
-  /// The version that muster takes, followed by those that its earlier releases took. A mirror may
-  /// have only one of the latter.
+  /// The version that muster takes, followed by those that its earlier releases took. A node or the
+  /// operator's mirror may have only one of the latter.
   package var versions: [String] {
     switch self {
     case .kubernetes: ["1.36", "1.34.3"]

@@ -16,7 +16,6 @@ package enum Companion: String, CaseIterable, Sendable {
   }
 
   /// Returns the versions to ask a source for, the best first. None is older than what runs.
-  /// A mirror may have been filled for an earlier muster, and may answer under the projects' names.
   func candidates(after running: ProgramVersion?) -> [ProgramVersion] {
     guard let running else { return versions }
     let candidates = versions.filter { $0 >= running }

@@ -25,6 +25,7 @@ extension ProgramSource {
   private func offered(_ tools: [Tool]) async throws -> Tool {
     // A directory names no version. Nodes of every release ask each other for the oldest name.
     if isUnpacked || tools.count == 1 { return tools[tools.count - 1] }
+    guard isNamed else { return tools[0] }
     for tool in tools where try await !lacks(tool.download.checksum) {
       if tool != tools[0] {
         warn("the source lacks \(tools[0].download.address), so an older version is taken")

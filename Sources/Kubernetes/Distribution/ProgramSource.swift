@@ -21,6 +21,9 @@ package struct ProgramSource: Sendable {
   package var begin: (@Sendable (ProgramSet) async throws -> Void)?
 
   var staging: String { store.directory.programs + "/incoming" }
+  /// Whether the operator has named it. Only then may an earlier version of a companion or a tool
+  /// stand in for the pinned one, since a mirror may have been filled for an earlier muster.
+  var isNamed: Bool { !text.isEmpty }
   var isDirectory: Bool { text.hasPrefix("/") }
   /// Whether it is a directory with the programs themselves.
   var isUnpacked: Bool { isDirectory && Self.isFile(text + "/kubelet") }
@@ -140,7 +143,8 @@ package struct ProgramSource: Sendable {
       let chosen = choices.last { $0.companion == companion }.map { [$0.version] }
       let set = try store.chosenVersion(of: companion.rawValue).flatMap { ProgramVersion($0[...]) }
         .map { [$0] }
-      let usual = companion.candidates(after: running)
+      let candidates = companion.candidates(after: running)
+      let usual = isNamed || isCopy ? candidates : [candidates[0]]
       // The set that is copied may be older than that setting.
       let versions = chosen ?? (isCopy ? (set ?? []) + usual : set ?? usual)
       files.append(versions.map { Download.of(companion, $0, for: architecture) })

@@ -33,7 +33,9 @@ struct Transfer: Sendable {
     let advice =
       switch code {
       case 22 where metBusyServer: "The server stays busy; repeat the command later"
-      case 22, 37: "See whether that release exists, and whether a mirror has the file"
+      case 22, 37:
+        "Add the file to your mirror, or choose a version that exists, with --version, --with or "
+          + "the setting version.NAME"
       default:
         "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
           + "mirror or a folder with --from"
