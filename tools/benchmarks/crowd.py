@@ -80,7 +80,7 @@ class Crowd:
             "clusterAddress": f"10.1.{number // 250}.{number % 250 + 1}:{AGENT_PORT}",
             "extraAddresses": [],
             "failureDomain": "1",
-            "version": f"0.5.0+kubelet.{self.release}",
+            "version": f"0.7.0+kubelet.{self.release}",
             "eventFormat": 1,
             "clock": int(time.time() * 1000),
             "dryRun": False,

@@ -53,6 +53,13 @@ struct Call<Body: Decodable>: Sendable {
     }
   }
 
+  /// Refuses a worker whose release precedes `OldestPeer`.
+  func requireCurrentRelease() throws {
+    guard case .key = client, case let caller = try member, caller.role == .worker else { return }
+    try routes.agent.controlPlane("answer for the cluster").appliedState
+      .requireCurrentRelease(of: caller)
+  }
+
   /// Checks the route's access, or another one. A handler that has waited checks again, since a
   /// membership may have ended meanwhile.
   func check(_ other: Access? = nil) throws {

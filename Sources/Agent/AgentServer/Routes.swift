@@ -66,11 +66,13 @@ struct Routes: Sendable {
     _ handler: @escaping @Sendable (Call<Body>) async throws -> Response
   ) -> ServedRoute {
     ServedRoute(method: .init(route.method.rawValue), path: route.path, ports: route.ports) {
-      [access = route.access] request, context in
+      [access = route.access, path = route.path] request, context in
       let client = await client(request, context)
       let call = Call<Body>(
         request: request, context: context, client: client, access: access, routes: self)
       try call.check()
+      // A worker reports its upgrade by a command.
+      if access == .member, path != API.commands.path { try call.requireCurrentRelease() }
       return try await handler(call)
     }
   }

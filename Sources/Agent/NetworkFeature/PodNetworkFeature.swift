@@ -88,8 +88,7 @@ package struct PodNetworkFeature: AgentFeature {
       },
       server.answer(API.policyRules) { call in
         let known = call.query[.version] ?? ""
-        let update = try await policies.update(
-          of: call.member.name, after: known, hasSets: call.query.flag(.sets))
+        let update = try await policies.update(of: call.member.name, after: known)
         _ = try call.member
         return update
       },

@@ -123,13 +123,11 @@ package struct CARotator: NodeOperation {
       guard let stage = cluster.rotation?.stage, stage != .trusted else {
         throw refuse("no new CA signs yet. First run: muster kubernetes rotate-ca", .dangerous)
       }
-      let stuck = cluster.nodes.filter {
-        $0.isActive && ($0.record.hasNoNodeKey || $0.record.reported.isFirstRelease)
-      }
+      let stuck = cluster.nodes.filter { $0.isActive && $0.record.hasNoNodeKey }
       guard stuck.isEmpty || request.force || stage == .finished else {
         throw refuse(
           "\(joinedList(stuck.map(\.name), "and")) cannot fetch the new CA, which needs an agent "
-            + "of muster 0.2.0. To retire the previous one anyway, add --force", .dangerous)
+            + "of muster. To retire the previous one anyway, add --force", .dangerous)
       }
     }
     for member in cluster.controlPlane where member.id != file.nodeID {

@@ -167,9 +167,7 @@ package struct CommandPreviewer: NodeOperation {
       if verb == "fail" { return localPreview(ofWorker: target) }
       let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
       // While its API server hangs, a control-plane node needs just over five seconds.
-      let answer = try await worker.ask(
-        route.with(.format, "json"), as: [UInt8].self, timeout: .seconds(8))
-      var preview = try Preview(answer: answer, subject: target)
+      var preview = try await worker.ask(route.with(.format, "json"), timeout: .seconds(8))
       // Scripts rely on a worker's dry run to exit with 0.
       preview.exitCode = .success
       return preview

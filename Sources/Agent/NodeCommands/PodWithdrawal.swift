@@ -34,8 +34,7 @@ package struct PodWithdrawal: NodeOperation {
         }
       }
     } catch {
-      let isUnknown = (error as? APIError)?.code == .http
-      lines = [Self.warning(isUnknown ? "a server has a muster before 0.7.0" : "\(error)")]
+      lines = [Self.warning("\(error)")]
     }
     for line in lines { report(ProgressLine(progress: line)) }
   }

@@ -45,7 +45,7 @@ package struct TakeoverOperation: NodeOperation {
   {
     var digests = cluster.setup.files
     // Exports and the history need earlier keys, too.
-    if !member.isSuspected, HandoverRules.takesPart(member) {
+    if !member.isSuspected {
       digests.formUnion(
         try await call(API.settingFiles, at: member, timeout: .seconds(2)).compactMap { Digest($0) }
       )

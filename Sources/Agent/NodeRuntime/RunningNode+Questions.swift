@@ -95,7 +95,7 @@ extension RunningNode {
     guard case .controlPlane(let node) = mode else { return [] }
     let now = MonotonicClock.now()
     var alerts = succession.value.alerts(node.memberDirectory, at: now)
-    alerts += node.appliedState.duplicateAlerts
+    alerts += node.appliedState.duplicateAlerts + node.appliedState.outdatedAlerts
     alerts += node.kubernetes.value?.controllers.alerts ?? []
     alerts += failover.addressAlerts.value
     return alerts

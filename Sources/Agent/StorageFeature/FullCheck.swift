@@ -51,7 +51,7 @@ struct FullCheck: FeatureOperation {
   /// Has the backup that follows compare all of a volume's local copy.
   /// - Returns: why it will not.
   private func doubtCopy(of row: VolumeList.Row) async -> String? {
-    guard let member = Member.named(row.node, in: cluster), member.comparesVolumes else {
+    guard let member = Member.named(row.node, in: cluster), member.hasVolumeJobs else {
       return nil
     }
     do {

@@ -86,7 +86,6 @@ package struct Storage: AgentFeature {
         try await agent.place(of: $0.query[.volume] ?? "")
       },
       server.answer(API.volumeDigest) { try await VolumeSender(agent).digest($0) },
-      server.stream(API.volumeContent) { try await VolumeSender(agent).archive($0) },
       server.stream(API.volumeChanges) { try await VolumeSender(agent).changes($0) },
     ]
   }

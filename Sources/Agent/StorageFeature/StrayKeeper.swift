@@ -53,7 +53,7 @@ extension VolumeList {
   func strays(in inventory: VolumeInventory, on node: String, _ cluster: Cluster) -> [Stray] {
     let state = cluster.setup.volumes
     let rows = Dictionary(volumes.map { ($0.volume, $0) }) { first, _ in first }
-    return (inventory.names ?? inventory.sizes.keys.sorted()).compactMap { name in
+    return inventory.names.compactMap { name in
       let isRetiring =
         state.placements[name]?.value.formerNodes.contains(node) == true
         && rows[name]?.state == .ready

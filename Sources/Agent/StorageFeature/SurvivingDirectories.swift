@@ -31,7 +31,7 @@ struct SurvivingDirectories {
     let age = (Timestamp.now - backup.latestTime).wholeSeconds
     var lines: [String] = []
     for (node, inventory) in inventories {
-      for name in names.intersection(inventory.names ?? Array(inventory.sizes.keys)).sorted() {
+      for name in names.intersection(inventory.names).sorted() {
         let advice = released.contains(name) ? ". \(Self.advice(toBind: name))" : ""
         lines.append(Self.warning(about: "\(inventory.folder)/\(name)", on: node) + advice)
       }

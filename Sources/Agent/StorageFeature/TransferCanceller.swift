@@ -1,7 +1,5 @@
 import AgentAPI
 import Basics
-import KubernetesClient
-import KubernetesObjects
 import Membership
 import NodeKit
 import PlainText
@@ -10,8 +8,6 @@ import VolumeRules
 
 /// Carries out `muster volume move --cancel`. A claim takes its whole group with it.
 struct TransferCanceller: FeatureOperation {
-  private typealias Transfer = KubernetesSetup.Indexed<VolumeTransfer>
-
   let agent: any NodeAccess
   let change: VolumeChange
   let actor: String
@@ -26,15 +22,9 @@ struct TransferCanceller: FeatureOperation {
     let note = "\(shortList(resting.map { quoted($0) })) is not being moved"
     guard !named.isEmpty else { throw Failure("\(note). See: muster volume list", .refused) }
     if !resting.isEmpty { report(ProgressLine(progress: "note: \(note)")) }
-    let groups = Set(named.compactMap(\.value.group))
-    let ended = all.filter { named.contains($0) || $0.value.group.map(groups.contains) == true }
-    try await tryAll(named) { transfer in
-      if let group = transfer.value.group {
-        try await cancel(group)
-      } else {
-        try await cancel(transfer, in: cluster)
-      }
-    }
+    let groups = Set(named.map(\.value.group))
+    let ended = all.filter { groups.contains($0.value.group) }
+    try await tryAll(named) { try await cancel($0.value.group) }
     let state = try await agent.follow(node, while: "the leader ends it", report) { cluster in
       let state = cluster.setup.volumes
       return ended.contains { state.transfers[$0.value.volume] == $0 } ? nil : state
@@ -69,17 +59,5 @@ struct TransferCanceller: FeatureOperation {
         // The leader has taken a step in the same moment.
       }
     }
-  }
-
-  private func cancel(_ transfer: Transfer, in cluster: Cluster) async throws {
-    // Only the transfer knows how to finish that.
-    let volume = try await agent.kubernetes.get(PersistentVolume.self, named: transfer.value.volume)
-    guard volume?.followsLabel == true else {
-      throw Failure(
-        "the object of \(transfer.value.claim) is being replaced. Repeat the command in a moment; "
-          + "if that stays, see: muster status", .timedOut)
-    }
-    let end = cluster.setup.volumes.end(of: transfer, in: cluster, problem: problem)
-    try await agent.append(.volume(end), actor: actor, reason: change.reason)
   }
 }

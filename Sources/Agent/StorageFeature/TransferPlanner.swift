@@ -64,7 +64,7 @@ struct TransferPlanner: FeatureOperation {
             : "\nwarning: the present folder may be deleted for good at once, since the disk of "
               + "\(target.name) would be too full to keep it. Make room there first"
         }
-        if plan.transfer.isRestore, inventory.links?.contains(plan.transfer.volume) == true {
+        if plan.transfer.isRestore, inventory.links.contains(plan.transfer.volume) {
           plans[place].sentence +=
             "\nwarning: its folder is a link, and only that link goes to the trash. The restored "
             + "data will be on the disk of \(inventory.folder)"
@@ -78,28 +78,8 @@ struct TransferPlanner: FeatureOperation {
     if !leaving.isEmpty, !change.isForced {
       try await requireFreePods(of: leaving.map(\.claim), in: check.cluster)
     }
-    return try grouped(plans, in: check.cluster)
-  }
-
-  /// Makes the transfers one group, unless a node of release 0.4.0 would have to take part.
-  private func grouped(_ plans: [PlannedTransfer], in cluster: Cluster) throws -> [PlannedTransfer]
-  {
-    var ends = plans.map(\.transfer.to)
-    for case .node(let source) in plans.map(\.transfer.origin) { ends.append(source) }
-    let outdated = Set(
-      (cluster.controlPlane + ends.compactMap { cluster.node($0) }).filter { !$0.hasVolumeGroups }
-        .map(\.name))
-    let need = "muster 0.5.0 on \(shortList(outdated.sorted()))"
-    var plans = plans
-    if outdated.isEmpty {
-      let group = TransferGroup(id: Random.number(), size: plans.count)
-      for place in plans.indices { plans[place].transfer.group = group }
-    } else if plans.contains(where: { $0.transfer.original != nil }) {
-      throw Failure(
-        "the backup of another volume needs \(need). See: muster nodes -o wide", .refused)
-    } else if plans.count > 1 {
-      plans[0].sentence += "\nwarning: without \(need), one claim may arrive although another fails"
-    }
+    let group = TransferGroup(id: Random.number(), size: plans.count)
+    for place in plans.indices { plans[place].transfer.group = group }
     return plans
   }
 
@@ -202,7 +182,7 @@ struct TransferPlanner: FeatureOperation {
         continue
       }
       guard source.hasVolumeJobs else {
-        throw Failure("\(from) needs muster 0.4.0. See: muster nodes -o wide", .refused)
+        throw Failure("muster does not run on \(from). See: muster nodes -o wide", .refused)
       }
       let inventory = try await calls.inventory(of: volume.fullName, on: source)
       let size = inventory.sizes[volume.fullName]

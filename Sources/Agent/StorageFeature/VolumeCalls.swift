@@ -86,7 +86,7 @@ package struct VolumeCalls: FeatureOperation {
       case .saveVolumes(let round, _), .saveCluster(let round):
         request.terms = BackupJobContext(for: names, round: round, in: cluster, at: .now)
         request.terms?.shapes = shapes
-      case .transfer, .receive, .retire: break
+      case .transfer, .retire: break
       }
       do {
         let result = try await agent.call(API.volumeJob(request), at: member, timeout: .seconds(15))
@@ -132,8 +132,6 @@ package struct VolumeCalls: FeatureOperation {
     switch job {
     case .saveVolumes(_, let volumes): volumes.map(\.name)
     case .saveCluster: [SavedData.cluster]
-    case .receive(let volume, _):
-      cluster.setup.volumes.transfers[volume]?.value.isRestore == true ? [volume] : []
     case .transfer(let volumes, _, .copying, _):
       volumes.compactMap { cluster.setup.volumes.transfers[$0]?.value }.filter(\.isRestore).map {
         $0.original ?? $0.volume

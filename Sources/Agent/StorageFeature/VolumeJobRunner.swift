@@ -45,18 +45,16 @@ struct VolumeJobRunner: FeatureOperation {
     case .transfer(let volumes, _, _, let step):
       Job("transfer \(volumes)", in: file.cluster, index: step)
     case .saveCluster(let round): Job("cluster", in: file.cluster, index: round)
-    case .receive(let volume, let index), .retire(let volume, let index):
-      Job(volume, in: file.cluster, index: index)
+    case .retire(let volume, let index): Job(volume, in: file.cluster, index: index)
     }
   }
 
   func run(_ request: JobRequest) async throws -> VolumeJobResult {
-    let jobContext = request.terms ?? BackupJobContext(at: .now)
     let receiving = VolumeReceiver(agent: agent) { try await opener(for: request)($0) }
     switch request.job {
     case .saveVolumes(_, let volumes):
       var saver = try await VolumeSaver(
-        directories, of: file.cluster, jobContext, repository: opener(for: request)
+        directories, of: file.cluster, context(of: request), repository: opener(for: request)
       )
       if let limit = await longestPause(for: volumes.map(\.claim)) { saver.limitPause(to: limit) }
       return await saver.save(volumes)
@@ -64,10 +62,9 @@ struct VolumeJobRunner: FeatureOperation {
       let repository = try await opener(for: request)(SavedData.cluster)
       let key = request.access?.passwords[SavedData.cluster] ?? ""
       return await ClusterSnapshot(in: repository, of: directory).save(
-        of: file.cluster, key: key, jobContext)
+        of: file.cluster, key: key, try context(of: request))
     case .transfer(let volumes, let group, let stage, _):
       try await receiving.take(stage, of: volumes, in: group)
-    case .receive(let volume, let index): try await receiving.receiveAlone(volume, index)
     case .retire(let volume, _): try await retire(volume)
     }
     return VolumeJobResult()
@@ -88,6 +85,11 @@ struct VolumeJobRunner: FeatureOperation {
       logger.notice("a backup does not know the liveness probes of its pods: \(error)")
       return nil
     }
+  }
+
+  private func context(of request: JobRequest) throws -> BackupJobContext {
+    guard let context = request.terms else { throw Failure("the request names no round") }
+    return context
   }
 
   private func opener(for request: JobRequest) async throws

@@ -58,7 +58,7 @@ package struct VolumeQueries: FeatureOperation {
       entry.claim = claim(at: entry.path)
       list.trash.append(entry)
     }
-    for var copy in inventory.copies ?? [] {
+    for var copy in inventory.copies {
       copy.node = node
       copy.claim = claim(at: copy.path)
       list.copies?.append(copy)

@@ -22,8 +22,6 @@ struct VolumeReceiver: FeatureOperation {
 
   private var directories: VolumeDirectories { VolumeDirectories(directory) }
 
-  // MARK: A group
-
   /// Does a stage's work, which may have been done before.
   func take(_ stage: TransferStage, of volumes: [String], in group: UInt64) async throws {
     guard let first = volumes.first else { return }
@@ -86,6 +84,7 @@ struct VolumeReceiver: FeatureOperation {
       }
     }
     guard isLast else { return }
+    // A sender of release 0.7.0 needs the parameter.
     let route = API.volumeDigest.with(.volume, volume).with(.countsAliases, false)
     try await transferDirectory.verify {
       do { return try await digest(route, at: source) } catch
@@ -101,7 +100,7 @@ struct VolumeReceiver: FeatureOperation {
     _ transfers: [VolumeLocation.ActiveTransfer],
     _ work: @escaping @Sendable () async throws -> Void
   ) async throws {
-    guard transfers.contains(where: { $0.keepsReserve == true }) else { return try await work() }
+    guard transfers.contains(where: \.keepsReserve) else { return try await work() }
     try await directories.keepingReserve(work)
   }
 
@@ -114,32 +113,6 @@ struct VolumeReceiver: FeatureOperation {
       }
     }
     try await work()
-  }
-
-  // MARK: A volume without a group
-
-  func receiveAlone(_ volume: String, _ index: UInt64) async throws {
-    let isWanted: TransferFilter = { $0.index == index }
-    try await whileWanted(volume, isWanted) {
-      let transfer = try await transfer(of: volume, isWanted)
-      func confirm() async throws {
-        try await awaitUnmounted(volume)
-        _ = try await self.transfer(of: volume, isWanted)
-      }
-      if let snapshot = transfer.snapshot {
-        try await directories.restore(
-          volume, from: existingRepository(of: volume), snapshot: snapshot, confirm: confirm)
-      } else if let source = transfer.source?.node?.preferring(settings.peers) {
-        let content = API.volumeContent.with(.volume, volume)
-        try await directories.receive(
-          volume,
-          archive: { try await pull(content, from: source, into: $0) },
-          digest: { try await digest(API.volumeDigest.with(.volume, volume), at: source) },
-          confirm: confirm)
-      } else if try await !directories.has(volume) {
-        throw Failure("it lacks the folder")
-      }
-    }
   }
 
   // MARK: What the log says

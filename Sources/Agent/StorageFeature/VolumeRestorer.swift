@@ -140,12 +140,9 @@ struct VolumeRestorer: Keeper, FeatureOperation {
   private func newerHome(of lost: [PersistentVolume], in cluster: Cluster) async throws -> String? {
     var holders: [String: [PersistentVolume]] = [:]
     for member in VolumeQueries(agent).members(of: cluster) {
-      // Release 0.4.0 names only what it has measured.
       let inventory = try await VolumeCalls(agent).inventory(
-        of: member.hasVolumeGroups ? VolumeInventory.onlyNames : nil, on: member)
-      let found = lost.filter {
-        (inventory.names ?? Array(inventory.sizes.keys)).contains($0.fullName)
-      }
+        of: VolumeInventory.onlyNames, on: member)
+      let found = lost.filter { inventory.names.contains($0.fullName) }
       if !found.isEmpty { holders[member.name] = found }
     }
     guard let (node, found) = holders.first else { return nil }

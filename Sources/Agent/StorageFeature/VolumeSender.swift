@@ -21,53 +21,32 @@ struct VolumeSender: FeatureOperation {
 
   func changes(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
     let (volume, transfer) = try await sendable(call)
-    let transferDirectory = try TransferDirectory(of: volume, in: transfer.group ?? 0, directories)
+    let transferDirectory = try TransferDirectory(of: volume, in: transfer.group, directories)
     let since = try call.query.number(.since) ?? 0
     let pass = try call.query.number(.pass) ?? 0
     if let failure = Self.failures.value[volume], failure.pass == pass {
       throw APIError(
         "\(settings.name) cannot send it: \(failure.reason)", code: .volumeUnsent, .failed)
     }
-    return answer(about: volume) { body in
+    return { send in
       do {
-        try await transferDirectory.send(
-          since: since, as: pass, isLast: transfer.stage != .copying, body)
-      } catch let error as Failure {
-        Self.failures.withLock { $0[volume] = (pass, "\(error)") }
-        throw error
-      }
-    }
-  }
-
-  func archive(_ call: any RouteCall<Nothing>) async throws -> StreamedAnswer {
-    let volume = try await sendable(call).volume
-    return answer(about: volume) { try await directories.pack(volume, $0) }
-  }
-
-  func digest(_ call: any RouteCall<Nothing>) async throws -> String {
-    let (volume, transfer) = try await sendable(call)
-    let digest = try await directories.digest(
-      of: volume, readsContent: transfer.group == nil,
-      countsAliases: call.query[.countsAliases] ?? true)
-    // No pod may have mounted it meanwhile.
-    _ = try await sendable(call)
-    return digest
-  }
-
-  private func answer(
-    about volume: String,
-    _ run: @escaping @Sendable ((DirectoryPipe) async throws -> Void) async throws -> Void
-  ) -> StreamedAnswer {
-    { send in
-      do {
-        try await run { pipe in
-          while let part = try await pipe.next() { try await send(part) }
+        try await transferDirectory.send(since: since, as: pass, isLast: transfer.stage != .copying)
+        {
+          while let part = try await $0.next() { try await send(part) }
         }
       } catch {
+        if error is Failure { Self.failures.withLock { $0[volume] = (pass, "\(error)") } }
         logger.warning("the volume \(volume) was not sent: \(error)")
         throw error
       }
     }
+  }
+
+  func digest(_ call: any RouteCall<Nothing>) async throws -> String {
+    let digest = try await DirectoryDigest.inChild(of: directories.path(of: sendable(call).volume))
+    // No pod may have mounted it meanwhile.
+    _ = try await sendable(call)
+    return digest
   }
 
   /// Throws unless the caller may read a volume now: it is moving there, and no pod has it if this

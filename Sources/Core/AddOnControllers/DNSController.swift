@@ -93,8 +93,7 @@ struct DNSController: Controller {
     var endpoints: [EndpointSlice.Endpoint] = []
     var isResolved = true
     for member in members.sorted(by: { $0.name < $1.name }) {
-      guard member.runs(.dns), member.record.reported.hasSettings,
-        AddOn.dns.isOn(in: setup.settings(of: .dns, on: member))
+      guard member.runs(.dns), AddOn.dns.isOn(in: setup.settings(of: .dns, on: member))
       else { continue }
       var host = member.record.endpoints.cluster.host
       let hasNetwork = AddOn.network.isOn(in: setup.settings(of: .kubelet, on: member))

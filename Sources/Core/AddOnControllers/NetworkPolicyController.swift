@@ -65,16 +65,12 @@ package struct NetworkPolicyController: Controller {
           text: text,
           fix: "\(pass.kubectl) edit networkpolicy -n \(place)"))
     }
-    let since = SettingTable.rows.networkPolicy.definition.since
-    let lacking = pass.cluster.nodes.filter { member in
-      let isOld = member.runs(.kubelet) && member.record.reported.precedes(since)
-      return isOld || member.isActive && member.record.hasNoNodeKey
-    }.map(\.name)
+    let lacking = pass.cluster.nodes.filter { $0.isActive && $0.record.hasNoNodeKey }.map(\.name)
     guard !lacking.isEmpty else { return }
     pass.alerts.append(
       Alert(
         "policy-support",
         text: "no NetworkPolicy guards the pods on \(shortList(lacking))",
-        fix: "install muster \(since) or later there"))
+        fix: "run muster there, in place of MicroK8s"))
   }
 }

@@ -51,7 +51,7 @@ extension Cluster {
       case .recordBackup(let taken): try record(taken, context)
       case .rotateCA(let step): try rotate(step, context)
       case .setUp(let event): try setup.decide(event, in: self, context)
-      case .recordTrouble(let event): try record(event, context)
+      case .recordTrouble(let event): record(event, context)
       }
     if case .recordTrouble = request.command { return decision }
     if case .append(let envelope, _) = decision {

@@ -226,7 +226,7 @@ extension Event {
     if case .endpointRefreshed(let refreshed) = self, refreshed.hasDetails { return 3 }
     if joined?.hasDetails == true { return 3 }
     if case .clusterImported(let imported) = self, imported.isRehearsal { return 5 }
-    if case .setup(.volume(.moving(let transfer))) = self, transfer.group != nil { return 5 }
+    if case .setup(.volume(.moving(let transfer))) = self, transfer.group != .missing { return 5 }
     if case .setup(.userAdded(let user)) = self, !user.namespaces.isEmpty { return 5 }
     if case .setup(.rolloutBegun(let plan)) = self, !plan.needsKubernetes { return 6 }
     return type.format ?? EventType.formatVersion

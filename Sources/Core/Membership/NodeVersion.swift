@@ -45,8 +45,8 @@ package struct NodeVersion: Hashable, Sendable {
   /// The release of muster.
   package var release: String { String(text[..<suffix.startIndex]) }
 
-  /// Whether it is 0.1.0, which reports no duty, and knows neither arbiters nor a new CA.
-  package var isFirstRelease: Bool { release == "0.1.0" }
+  /// Whether it is 0.1.0, whose records have no duty.
+  fileprivate var isFirstRelease: Bool { release == "0.1.0" }
 
   /// Whether it knows the settings of Kubernetes and their rollouts.
   package var hasSettings: Bool { !isFirstRelease && release != "0.2.0" }

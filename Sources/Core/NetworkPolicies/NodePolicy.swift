@@ -29,30 +29,11 @@ package struct NodePolicy: Codable, Equatable, Sendable {
   /// Sets of addresses, whose ranges do not overlap.
   package var peers: [[AddressRange]] = []
 
-  /// Sets of pods, by the UIDs of their objects. Release 0.4.0 has none.
+  /// Sets of pods, by the UIDs of their objects. Nil if no rule needs one.
   package var podSets: [[String]]?
 
   /// Creates that of a cluster without policies.
   package init() {}
-
-  /// The policy for a node of release 0.4.0, which knows neither sets of pods nor further ports.
-  package var withoutSets: NodePolicy {
-    let sets = (podSets ?? []).map(Set.init)
-    var plain = self
-    var own = ValueNumberer<[AllowRule]>()
-    for (key, pod) in pods.sorted(by: { $0.key < $1.key }) {
-      for side in [\BoundPod.ingress, \.egress] {
-        guard let profile = pod[keyPath: side] else { continue }
-        let allowRules = profiles[profile].filter {
-          $0.pods.map { sets[$0].contains(pod.uid) } ?? true
-        }
-        plain.pods[key]?[keyPath: side] = own.number(of: allowRules.flatMap(\.singly))
-      }
-    }
-    plain.profiles = own.values
-    plain.podSets = nil
-    return plain
-  }
 }
 
 /// Allows connections with some peers, at some ports.
@@ -76,12 +57,6 @@ package struct AllowRule: Codable, Hashable, Sendable {
       let further = ranges.count > 1 ? Array(ranges.dropFirst()) : nil
       return peers.map { AllowRule(peers: $0, ports: first, furtherPorts: further) }
     }
-  }
-
-  /// One for each of its ranges of ports, for all pods.
-  var singly: [AllowRule] {
-    [AllowRule(peers: peers, ports: ports)]
-      + (furtherPorts ?? []).map { AllowRule(peers: peers, ports: $0) }
   }
 }
 

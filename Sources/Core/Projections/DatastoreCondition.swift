@@ -105,7 +105,7 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
     }
   }
 
-  /// The lasting problems as alerts, which is how programs of release 0.2.0 read them.
+  /// The lasting problems as alerts, which scripts rely on.
   package var alerts: [Alert] {
     problems.filter { $0.level != .pending }.map {
       Alert(ConditionID(kind: Alert.datastore), text: $0.text, fix: $0.fix ?? "muster status")

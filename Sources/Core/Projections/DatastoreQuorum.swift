@@ -30,8 +30,8 @@ package enum DatastoreQuorum: Equatable, Sendable {
   /// These nodes are gone, and the others cannot go on without them.
   case lost([String])
 
-  /// - Parameter parts: The control-plane nodes that answered. One whose datastore has not started,
-  ///   or that runs a release before 0.6.0, has no part.
+  /// - Parameter parts: The control-plane nodes that answered. One whose datastore has not started
+  ///   has no part.
   package init(_ cluster: Cluster, parts: [(node: NodeID, part: DatastorePart?)]) {
     let known = parts.compactMap(\.part)
     let newest = known.filter { !$0.voterGroups.isEmpty }.max { $0.index < $1.index }

@@ -24,9 +24,7 @@ package struct RolloutView: Sendable {
 
   /// Returns whether a step is left out. Its node, if it returns, gets the settings by itself.
   package func skips(_ step: RolloutStep) -> Bool {
-    guard let member = cluster.node(step.node), member.isActive,
-      member.record.reported.hasSettings
-    else { return true }
+    guard let member = cluster.node(step.node), member.isActive else { return true }
     // Nodes of all releases compare digests of the text about a replayed state.
     let mayLeaveOut =
       health == nil

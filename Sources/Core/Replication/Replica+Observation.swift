@@ -133,7 +133,7 @@ extension Fitness {
     self = condition == .fit ? .fit : condition == .slow ? .slow : .noDatastore
   }
 
-  /// Reads a leader's report on a node. A leader of release 0.6.0 does not tell slow nodes apart.
+  /// Reads a leader's report on a node.
   fileprivate init(_ observed: PeerObservation, timeout: Duration) {
     self =
       switch observed.unhealthyReason {

@@ -7,7 +7,7 @@ package import Membership
 
 /// The version of the format. Raise it whenever the bytes or the meaning of an event change:
 /// checkpoints of other versions are not used.
-private let checkpointVersion: UInt64 = 18
+private let checkpointVersion: UInt64 = 19
 
 extension Cluster {
   /// Returns the state without its commands. Reading it takes about a tenth of the time that

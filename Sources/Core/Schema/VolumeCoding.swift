@@ -60,8 +60,8 @@ extension WireVolumeMoving {
     to = transfer.to.rawValue
     path = transfer.path
     reclaimPolicy = transfer.reclaimPolicy
-    group = transfer.group?.id ?? 0
-    groupSize = UInt32(clamping: transfer.group?.size ?? 0)
+    group = transfer.group.id
+    groupSize = UInt32(clamping: transfer.group.size)
     original = transfer.original ?? ""
     keepsReserve = transfer.keepsReserve
     outage = transfer.outage ?? 0

@@ -6,31 +6,21 @@ import Membership
 import PlainText
 import Platform
 
-/// A digest of all that a move keeps: names, kinds, owners, modes, times of files, targets of
-/// links, attributes and contents. It is the same on any file system, in whichever order that lists
-/// files, and wherever it has holes.
+/// A digest of what a move keeps beside the contents: names, kinds, owners, modes, sizes and times
+/// of files, targets of links, and attributes. It is the same on any file system, in whichever
+/// order that lists files.
 package struct DirectoryDigest {
-  private static let blockSize = 1 << 20
-  /// SEEK_DATA of lseek(2).
-  private static let seekData: Int32 = 3
   /// The limit of Linux for an attribute, and for the list of their names.
   private static let attributeLimit = 1 << 16
 
-  private var readsContent = true
-  private var countsAliases = true
   private var sum = [UInt8](repeating: 0, count: SHA256.byteCount)
-  private var block = [UInt8](repeating: 0, count: blockSize)
-  private let zeros = [UInt8](repeating: 0, count: blockSize)
+  private var value = [UInt8](repeating: 0, count: attributeLimit)
   private var names = [CChar](repeating: 0, count: attributeLimit)
 
   /// Has `muster digest-folder` compute it, so that the agent's threads and memory stay free.
-  static func inChild(of directory: String, readsContent: Bool = true, countsAliases: Bool = true)
-    async throws -> String
-  {
-    var words = [ChildProcess.muster, "digest-folder"]
-    if !readsContent { words.append("--without-content") }
-    if !countsAliases { words.append("--without-aliases") }
-    let output = try await LocalMachine.attempt(words + [directory], .bulk())
+  package static func inChild(of directory: String) async throws -> String {
+    let words = [ChildProcess.muster, "digest-folder", directory]
+    let output = try await LocalMachine.attempt(words, .bulk())
     guard output.code == 0, let digest = output.lines.last(where: { $0.allSatisfy(\.isHexDigit) })
     else {
       throw Failure("\(directory) cannot be verified: \(output.summary)")
@@ -38,12 +28,8 @@ package struct DirectoryDigest {
     return String(digest)
   }
 
-  /// Reads the whole directory, and follows no link in it. Sockets are left out, as tar does.
-  /// - Parameter countsAliases: whether XFS's second names for ACLs count, as they do for nodes
-  ///   before release 0.6.0. With them, the digest depends on the file system.
-  package static func of(_ directory: String, readsContent: Bool = true, countsAliases: Bool = true)
-    throws -> String
-  {
+  /// Reads the whole directory, and follows no link in it. Sockets are left out, as in a move.
+  package static func of(_ directory: String) throws -> String {
     var ends: [Int32] = [0, 0]
     guard pipe(&ends) == 0 else { throw Failure.system("run", "find") }
     for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
@@ -55,8 +41,6 @@ package struct DirectoryDigest {
       "find", words, environment: [ChildProcess.searchPath], output: ends[1])
     close(ends[1])
     var digest = DirectoryDigest()
-    digest.readsContent = readsContent
-    digest.countsAliases = countsAliases
     let reading = Result { try digest.add(entriesFrom: ends[0], in: Array((directory + "/").utf8)) }
     close(ends[0])
     let status = child.map(ChildProcess.wait)
@@ -78,7 +62,6 @@ package struct DirectoryDigest {
         hash.update(data: name + [0] + facts + [0])
         let path = (directory + name + [0]).map { CChar(truncatingIfNeeded: $0) }
         try addAttributes(of: path, to: &hash)
-        if readsContent, facts.first == UInt8(ascii: "f") { try addContent(of: path, to: &hash) }
         for (place, byte) in hash.finalize().enumerated() { sum[place] ^= byte }
       }
       rest = Array(fields.joined(separator: [0]))
@@ -92,32 +75,13 @@ package struct DirectoryDigest {
     for name in listed.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
       let text = name.map { UInt8(truncatingIfNeeded: $0) }
       guard !text.elementsEqual("security.selinux".utf8) else { continue }
-      guard countsAliases || !OpenDirectory.isAlias(Array(name)) else { continue }
-      let size = lgetxattr(path, Array(name) + [0], &block, Self.attributeLimit)
+      // XFS lists each ACL under a second name.
+      guard !OpenDirectory.isAlias(Array(name)) else { continue }
+      let size = lgetxattr(path, Array(name) + [0], &value, Self.attributeLimit)
       guard size >= 0 else { throw Self.failure(of: path) }
       hash.update(data: text)
       hash.update(data: Array("\0\(size)\0".utf8))
-      hash.update(data: block[..<size])
-    }
-  }
-
-  /// Adds each block that is not all zeros, with its place.
-  private mutating func addContent(of path: [CChar], to hash: inout SHA256) throws {
-    let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-    guard descriptor >= 0 else { throw Self.failure(of: path) }
-    defer { close(descriptor) }
-    var offset: off_t = 0
-    while case let data = lseek(descriptor, offset, Self.seekData), data >= 0 || errno != ENXIO {
-      guard data >= 0 else { throw Self.failure(of: path) }
-      offset = data - data % off_t(Self.blockSize)
-      let count = pread(descriptor, &block, Self.blockSize, offset)
-      guard count >= 0 else { throw Self.failure(of: path) }
-      if memcmp(block, zeros, count) != 0 {
-        hash.update(data: Array("\(offset)\0".utf8))
-        hash.update(data: try Self.checksum(of: block[..<count]))
-      }
-      if count < Self.blockSize { return }
-      offset += off_t(count)
+      hash.update(data: value[..<size])
     }
   }
 

@@ -109,13 +109,10 @@ package struct TransferDirectory: Sendable {
   /// Notes that it is whole, if it has the digest of the original, without contents.
   package func verify(against digest: @escaping @Sendable () async throws -> String) async throws {
     async let expected = digest()
-    // A sender before release 0.6.0 counts the aliases.
-    for countsAliases in [false, true] {
-      let own = try await DirectoryDigest.inChild(
-        of: data, readsContent: false, countsAliases: countsAliases)
-      if try await own == expected { return try await markWhole() }
+    guard try await DirectoryDigest.inChild(of: data) == expected else {
+      throw Failure("the copy differs from the original", .damaged)
     }
-    throw Failure("the copy differs from the original", .damaged)
+    try await markWhole()
   }
 
   /// Gets the data from a backup. restic verifies all that it reads.

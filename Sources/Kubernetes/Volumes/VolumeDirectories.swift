@@ -1,6 +1,5 @@
 package import AgentAPI
 package import Basics
-import CLinux
 import Components
 import Glibc
 import Membership
@@ -85,22 +84,6 @@ package struct VolumeDirectories: Sendable {
     guard try PathReader.exists(path) else { return }
     guard rename(path, try placeInTrash(for: volume, reason, at: now)) == 0 else {
       throw Failure.system("move to the trash", path)
-    }
-  }
-
-  /// Makes a whole directory the volume. What was there goes to the trash in the same moment.
-  func install(_ directory: String, as volume: String, at now: Timestamp) throws {
-    let path = try path(of: volume)
-    guard try PathReader.status(of: directory)?.kind == .directory else {
-      throw Failure("the data is no folder")
-    }
-    guard try PathReader.exists(path) else { return try dataDirectory.move(directory, to: path) }
-    // By way of the trash, since the directory for work is deleted after a crash.
-    let place = try placeInTrash(for: volume, .replaced, at: now)
-    try dataDirectory.move(directory, to: place)
-    guard clinux_exchange(place, path) == 0 else { throw Failure.system("replace", path) }
-    if let step = FileSystem.syncDirectory(dataDirectory.volumes) {
-      throw Failure.system(step, path)
     }
   }
 

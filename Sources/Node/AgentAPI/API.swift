@@ -146,9 +146,7 @@ package enum API {
   package static let drain = Route<MaintenanceRequest, ProgressLine>(
     .POST, "/v1/nodes/drain", .local)
   package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)
-  package static let addUser = Route<UserRequest, String>(.POST, "/v1/users", .local)
-  /// For a user with namespaces. At `addUser`, an agent of release 0.4.0 would ignore them.
-  package static let addTeamUser = Route<UserRequest, NewUser>(.POST, "/v1/users/team", .local)
+  package static let addUser = Route<UserRequest, NewUser>(.POST, "/v1/users/team", .local)
   package static let revokeUser = Route<Nothing, String>(.POST, "/v1/users/revoke", .local)
   package static let nodeSettings = Get<NodeSettings>(.GET, "/v1/settings", .member, on: .cluster)
   package static let settingFile = Get<[UInt8]>(
@@ -218,10 +216,7 @@ package enum API {
   /// What a confirmed log says about the volume of the parameter `volume`.
   package static let volumePlace = Get<VolumeLocation>(
     .GET, "/v1/volumes/place", .member, on: .cluster)
-  /// An archive of that volume, and the digest of its directory. Only for the node that it moves
-  /// to.
-  package static let volumeContent = Get<[UInt8]>(
-    .GET, "/v1/volumes/content", .anyKey, on: .cluster)
+  /// The digest of its directory. Only for the node that it moves to.
   package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
   /// What has changed in it since the pass of the parameter `since`. `pass` names this one.
   package static let volumeChanges = Get<[UInt8]>(

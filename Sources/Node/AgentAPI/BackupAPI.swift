@@ -22,7 +22,7 @@ package struct BackupNotice: Codable, Sendable {
 }
 
 /// `POST /v1/backup/incomplete`: a backup was written on this node, but may lack changes. It gets
-/// no event, because release 0.2.0 takes every `backup.taken` for a complete backup.
+/// no event, because the last release takes every `backup.taken` for a complete backup.
 package struct IncompleteBackup: Codable, Sendable {
   package var reason: String
 

@@ -121,7 +121,7 @@ package struct MemberAddress: Codable, Sendable, Equatable {
   package var key: String
   /// The index of the event that made it a control-plane node; nil from earlier versions.
   package var since: UInt64?
-  /// Whether the cluster is in contact with it; nil from earlier versions.
+  /// Whether the cluster is in contact with it; nil unless the answer is to a dry run.
   package var isInContact: Bool?
 
   package init(

@@ -68,6 +68,11 @@ package struct MemberDirectory: Sendable {
   package var hasDeparted: Bool { state.hasDepartedNodes }
   package func contains(_ node: NodeID) -> Bool { state.node(node)?.isActive == true }
 
+  /// Returns whether the log has an active member with a release before `OldestPeer`.
+  package func isOutdated(_ node: NodeID) -> Bool {
+    contains(node) && state.node(node)?.record.isOutdated == true
+  }
+
   /// Returns the active member with that key.
   package func member(_ key: Digest) -> Entry? { state.activeNode(key: key).map(Entry.init) }
 

@@ -91,8 +91,7 @@ extension Parameter where Value == NodeID {
   /// The worker that passes a question on.
   package static let here = Self("here")
   package static let nodeID = Self("node")
-  /// Takes the place of `nodeID` in a question about probes over IPv6. Release 0.5.0 has none, and
-  /// denies a question without `nodeID`.
+  /// Takes the place of `nodeID` in a question about probes over IPv6.
   package static let ipv6NodeID = Self("ipv6-node")
 }
 

@@ -20,21 +20,12 @@ package struct Preview: Codable, Sendable {
   /// The exit code of `muster what-if`.
   package var exitCode: ExitStatus
 
-  /// Creates a preview from text alone, the answer of agents of earlier versions.
+  /// Creates a preview from text alone.
   package init(text: String, subject: String) {
     self.text = text
     self.subject = subject
     costsAvailability = false
     exitCode = .success
-  }
-
-  /// Reads an agent's answer, which is plain text from an agent of an earlier version.
-  package init(answer: [UInt8], subject: String) throws {
-    if answer.first == UInt8(ascii: "{") {
-      self = try JSON.decode(Self.self, answer)
-    } else {
-      self.init(text: String(decoding: answer, as: UTF8.self), subject: subject)
-    }
   }
 
   package init(_ finding: WhatIf, subject: String) {

@@ -24,7 +24,7 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   package var isRecorded: Bool = false
   package var components: [Component: [String: String]] = [:]
   package var turn: RolloutStep?
-  /// The cluster's `ProgramSet`. Release 0.3.0 sends neither this nor what follows.
+  /// The cluster's `ProgramSet`.
   package var programs: String?
   package var trashGivesWay: Bool?
   /// The settings `version.NAME`, by their names.

@@ -7,7 +7,7 @@ package import Projections
 /// The leader's request about a volume. The answer is its directory; empty if there is none.
 package struct VolumeRequest: Codable, Equatable, Sendable {
   /// `find` takes a directory out of the trash, and `look` leaves it there. `doubtCopy` has the
-  /// next backup compare all of its local copy, and needs release 0.7.0.
+  /// next backup compare all of its local copy.
   package enum Action: String, Codable, Sendable { case make, find, look, trash, doubtCopy }
 
   package var action: Action
@@ -101,7 +101,7 @@ package struct JobRequest: Codable, Sendable {
   package var job: VolumeJob
   /// Nil if the job does not need the target.
   package var access: TargetAccess?
-  /// Nil unless it is a backup, and from release 0.4.0.
+  /// Nil unless it is a backup.
   package var terms: BackupJobContext?
 
   package init(_ job: VolumeJob, access: TargetAccess?) {
@@ -122,13 +122,13 @@ package struct VolumeInventory: Codable, Sendable {
   package var room: Int64?
   /// The bytes that volumes take. Those that were not measured in time are missing.
   package var sizes: [String: Int64] = [:]
-  /// The names of all its volumes; nil from release 0.4.0.
-  package var names: [String]?
-  /// The volumes whose directory is a symbolic link. This and the next are nil before 0.6.0.
-  package var links: [String]?
-  package var copies: [VolumeList.Copy]?
+  /// The names of all its volumes.
+  package var names: [String] = []
+  /// The volumes whose directory is a symbolic link.
+  package var links: [String] = []
+  package var copies: [VolumeList.Copy] = []
   package var trash: [VolumeList.Trashed] = []
-  /// Like `room` and `sizes`, in inodes. These and the next are nil before release 0.7.0.
+  /// Like `room` and `sizes`, in inodes.
   package var roomInInodes: Int64?
   package var inodes: [String: Int64]?
   /// What it can take before its trash gives way.
@@ -152,11 +152,10 @@ package struct VolumeLocation: Codable, Sendable {
     package var snapshot: String?
     /// The volume of that backup, if it is another one.
     package var original: String?
-    /// Nil for a transfer without a group.
-    package var group: UInt64?
+    package var group: UInt64
     package var stage: TransferStage?
-    /// Whether it fails before its data causes evictions; nil before release 0.7.0.
-    package var keepsReserve: Bool?
+    /// Whether it fails before its data causes evictions.
+    package var keepsReserve: Bool
   }
 
   /// The node that sends a volume.
@@ -185,11 +184,11 @@ package struct VolumeLocation: Codable, Sendable {
     isReplaced = state.placements[volume]?.value.isReplaced
     guard let transfer = state.transfers[volume] else { return }
     let receiver = cluster.node(transfer.value.to).flatMap { $0.isActive ? $0.record.key : nil }
-    var way = ActiveTransfer(index: transfer.index, receiver: receiver?.description ?? "")
-    way.original = transfer.value.original
-    way.keepsReserve = transfer.value.keepsReserve
-    way.group = transfer.value.group?.id
-    way.stage = way.group.flatMap(state.stage)
+    let group = transfer.value.group.id
+    var way = ActiveTransfer(
+      index: transfer.index, receiver: receiver?.description ?? "",
+      original: transfer.value.original, group: group, stage: state.stage(of: group),
+      keepsReserve: transfer.value.keepsReserve)
     switch transfer.value.origin {
     case .node(let id):
       way.source = cluster.node(id).map(NodeAddress.init).map {

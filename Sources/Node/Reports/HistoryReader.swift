@@ -203,12 +203,7 @@ package struct HistoryReader: Sendable {
   /// - Throws: The agent's reason if it cannot judge the cluster.
   package func observation() async throws -> ObservationAnswer? {
     guard let directory, position != nil else { return nil }
-    do {
-      return try await LocalClient(directory).call(API.observation, timeout: .seconds(5))
-    } catch let error as APIError where error.exitCode != .timedOut {
-      // An agent of release 0.6.0 lacks the route. The caller then names the log as its source.
-      return nil
-    }
+    return try await LocalClient(directory).call(API.observation, timeout: .seconds(5))
   }
 
   /// Returns why a node itself would refuse to leave; nil if it would not, or if no agent runs.

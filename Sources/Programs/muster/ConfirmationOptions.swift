@@ -91,9 +91,7 @@ struct ConfirmationOptions: ParsableArguments {
     _ verb: String, _ target: String?, _ force: Bool?, _ agent: LocalAgent, timeout: Duration
   ) async throws -> Preview {
     let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
-    let answer = try await agent.client.call(
-      route.with(.format, "json"), as: [UInt8].self, timeout: timeout)
-    return try Preview(answer: answer, subject: target ?? "this node")
+    return try await agent.client.call(route.with(.format, "json"), timeout: timeout)
   }
 
   /// Ctrl-C ends this process, and a script around it, before anything was requested.

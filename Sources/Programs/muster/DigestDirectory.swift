@@ -7,13 +7,9 @@ struct DigestDirectory: ParsableCommand {
     commandName: "digest-folder", abstract: "Print the digest by which a move verifies a volume.",
     shouldDisplay: false)
 
-  @Flag var withoutContent = false
-  @Flag var withoutAliases = false
   @Argument(help: ArgumentHelp(valueName: "folder")) var path: String
 
   func run() throws {
-    let digest = try DirectoryDigest.of(
-      path, readsContent: !withoutContent, countsAliases: !withoutAliases)
-    Terminal.out(digest + "\n")
+    Terminal.out(try DirectoryDigest.of(path) + "\n")
   }
 }

@@ -49,21 +49,15 @@ struct UserCommand: AsyncParsableCommand {
     func run() async throws {
       var request = UserRequest(
         name: name, role: role, seconds: try DurationText.parse(ttl).wholeSeconds, reason: reason)
-      guard !namespace.isEmpty else {
-        Terminal.out(try await agent.client.call(API.addUser(request), timeout: .seconds(30)))
-        if role == .edit {
-          Terminal.note(
-            "note: edit in all namespaces is as strong as admin. --namespace limits it.")
-        }
-        return
-      }
       // An empty name is refused, and never means all namespaces.
-      request.namespaces = namespace.flatMap {
-        $0.split(separator: ",", omittingEmptySubsequences: false)
-      }.map { TypedValue.trimmed($0) }
-      let user = try await agent.client.call(API.addTeamUser(request), timeout: .seconds(30))
+      let names = namespace.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }
+      if !names.isEmpty { request.namespaces = names.map { TypedValue.trimmed($0) } }
+      let user = try await agent.client.call(API.addUser(request), timeout: .seconds(30))
       Terminal.out(user.kubeconfig)
       for warning in user.warnings { Terminal.note("warning: \(warning)") }
+      if role == .edit, names.isEmpty {
+        Terminal.note("note: edit in all namespaces is as strong as admin. --namespace limits it.")
+      }
     }
   }
 

@@ -233,7 +233,7 @@ package final class FailoverWorld {
       let record = NodeRecord(
         id: NodeID(number), name: "n\(number)", role: role, endpoints: endpoints,
         key: Digest(words: [1, 0, 0, number]), failureDomain: "1",
-        version: role == .worker ? "0.3.0+kubelet.1.34.3" : "0.3.0+kubernetes.1.34.3")
+        version: role == .worker ? "0.7.0+kubelet.1.34.3" : "0.7.0+kubernetes.1.34.3")
       let clock = (dice.between(985, 1015), dice.below(1000 * second))
       machines.append(Machine(record.id, isControlPlane: role == .controlPlane, clock: clock))
       guard number == 1 else {

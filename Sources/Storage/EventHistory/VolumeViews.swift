@@ -41,7 +41,7 @@ extension VolumeEvent {
         ("volume", .string(transfer.volume)), ("claim", .string(transfer.claim)),
         ("from", .string(transfer.from)), ("node", .string(transfer.to.description)),
         ("snapshot", .string(snapshot)),
-      ] + (transfer.group.map { [("group", .string(hex($0.id)))] } ?? [])
+      ] + (transfer.group == .missing ? [] : [("group", .string(hex(transfer.group.id)))])
     case .advanced(let step):
       return [
         ("group", .string(hex(step.group))), ("stage", .string(step.to.rawValue)),
@@ -75,7 +75,7 @@ extension VolumeEvent {
 
 extension TransferStep {
   fileprivate func phrase(in cluster: Cluster) -> String {
-    let transfers = cluster.setup.volumes.transfers.values.filter { $0.value.group?.id == group }
+    let transfers = cluster.setup.volumes.transfers.values.filter { $0.value.group.id == group }
     let claims = shortList(transfers.map(\.value.claim).sorted())
     return switch to {
     case .copying: "the data of \(claims) is being copied"

@@ -30,7 +30,7 @@ import Testing
     }
     func versions() throws -> [String] {
       let policy = policy(for: pods)
-      return try nodes.map { try parts.part(of: $0, in: policy, hasSets: true).version }
+      return try nodes.map { try parts.part(of: $0, in: policy).version }
     }
     let before = try versions()
     #expect(encodings.replace(by: 0) == 24)

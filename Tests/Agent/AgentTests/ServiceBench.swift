@@ -86,7 +86,7 @@ final class TestLog: ClusterLog {
       cluster: Address("10.0.0.\(n):25000")!, datastore: Address("10.0.0.\(n):19001"))
     return NodeRecord(
       id: NodeID(n), name: "n\(n)", role: role, endpoints: endpoints,
-      key: Digest(words: [n, 0, 0, 0]), failureDomain: "1", version: "0.3.0")
+      key: Digest(words: [n, 0, 0, 0]), failureDomain: "1", version: "0.7.0")
   }
 
   func append(_ event: Event) {

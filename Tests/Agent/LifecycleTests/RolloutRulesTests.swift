@@ -8,18 +8,7 @@ import Testing
 
 @Suite("Which rollouts go on without a node") struct RolloutRulesTests {
   /// The voters n1 to n3, and the worker n4.
-  private static func cluster(release: String = "0.7.0") -> Cluster {
-    let agents = FakeAgents(servers: 3, workers: 1)
-    for member in agents.log.cluster.nodes {
-      let version = member.record.version.replacing("0.6.0", with: release)
-      agents.log.require(
-        .refreshEndpoints(
-          .init(
-            node: member.id, endpoints: member.record.endpoints,
-            apiserverReady: member.apiserverReady, version: version)))
-    }
-    return agents.log.cluster
-  }
+  private static func cluster() -> Cluster { FakeAgents(servers: 3, workers: 1).log.cluster }
 
   private static func plan(_ key: String, isForced: Bool = false) -> RolloutPlan {
     var plan = RolloutPlan(changing: [Setting(key, "on")])
@@ -76,13 +65,14 @@ import Testing
     #expect(verdict(on: plan, without: ["n2"]).hasSuffix(needed))
   }
 
-  @Test("Nothing begins at which a leader of release 0.6.0 would wait for good")
-  func earlierLeader() {
-    let old = Self.cluster(release: "0.6.0")
-    let image = Self.plan("image.shop:2", isForced: true)
-    #expect(verdict(on: image, without: ["n2"], in: old).contains("0.7.0 on n1 and n3"))
-    #expect(verdict(on: image, without: ["n4"], in: old).hasPrefix("note: n4 is left out"))
-    #expect(verdict(on: Self.plan("image.shop:2"), without: ["n4"], in: old).hasSuffix("--force"))
-    #expect(verdict(on: Self.plan("backup.every"), without: ["n2"], in: old) == leftOut)
+  @Test("A worker that is refused for its release counts as away")
+  func outdated() {
+    func verdict(isForced: Bool) -> String {
+      self.verdict(
+        on: Self.plan("kubelet.v", isForced: isForced), without: ["n4"],
+        error: RolloutMessages.outdated)
+    }
+    #expect(verdict(isForced: false).hasSuffix("add --force"))
+    #expect(verdict(isForced: true).hasPrefix("note: n4 is left out"))
   }
 }

@@ -108,7 +108,6 @@ extension ControllerCase {
 
   @Test("Only the group that has failed is tried again, and a deleted claim fails no round")
   func ownFate() async throws {
-    bench.host.state.members[1] = FakeHost.member(2, release: "0.5.0")
     for name in ["c", "d"] { try bench.addVolume(name) }
     try bench.addUser("db", of: "c", "d")
     for round: UInt64 in [13, 19] {
@@ -129,7 +128,6 @@ extension ControllerCase {
 
   @Test("A group counts only if all of it is saved, also while it has no pod")
   func partialGroup() async throws {
-    bench.host.state.members[1] = FakeHost.member(2, release: "0.5.0")
     try bench.addVolume("c")
     try bench.addUser("db", of: "a", "c")
     try await bench.settle()

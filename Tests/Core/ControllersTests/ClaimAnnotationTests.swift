@@ -28,7 +28,6 @@ extension ControllerBench {
     let example = ControllerCase(
       controller: controller, request: "",
       prepare: { bench in
-        bench.host.state.members = (1...3).map { FakeHost.member($0, release: "0.7.0") }
         bench.host.state.settings.merge([
           "backup.to": "/backups", "hostpath-storage": "on", "failover": "on",
         ]) { $1 }
@@ -190,8 +189,7 @@ extension ControllerBench {
   @Test(
     "stays where it is in any doubt",
     arguments: [
-      "lacks", "live", "older than", "one moment", "own disk", "most nodes", "can take", "0.7.0",
-      "no pod",
+      "lacks", "live", "older than", "one moment", "own disk", "most nodes", "can take", "no pod",
     ])
   func doubt(word: String) throws {
     switch word {
@@ -202,11 +200,10 @@ extension ControllerBench {
     case "own disk": try save { $0.sharesDisk = true }
     case "most nodes": try die(3)
     case "no pod": try bench.api.edit(Pod.self, "shop/db") { $0.status.phase = "Succeeded" }
-    case "can take":
+    default:
       for name in ["n1", "n3"] {
         try bench.api.edit(Node.self, name) { $0.spec.unschedulable = true }
       }
-    default: bench.host.state.members[0] = FakeHost.member(1, release: "0.6.0")
     }
     #expect(try bench.list().stake(on: "n2")?.contains("does not restore") == true)
     try die()

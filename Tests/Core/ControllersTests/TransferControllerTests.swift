@@ -9,6 +9,13 @@ import Testing
 @testable import ControllerKit
 @testable import VolumeRules
 
+extension PersistentVolume.Spec {
+  /// Binds it to a host name, as operators do, and as release 0.3.0 did.
+  mutating func place(at path: String, on node: String) {
+    place(at: path, whereLabel: "kubernetes.io/hostname", is: node)
+  }
+}
+
 extension ControllerBench {
   /// Adds the claim `shop/NAME` with the volume `pvc-NAME`.
   func addVolume(_ name: String, on node: String = "n2", followsLabel: Bool = true) throws {
@@ -27,12 +34,17 @@ extension ControllerBench {
     try api.edit(Pod.self, "shop/" + pod) { for claim in claims { $0.spec.mount(claim: claim) } }
   }
 
-  /// Records that a volume goes from n2 to n3.
-  func beginMove(of name: String, from origin: VolumeTransfer.Origin = .node(NodeID(2))) throws {
+  /// Records that a volume goes from n2 to n3. The group has the index of that event as its id.
+  func beginMove(
+    of name: String, from origin: VolumeTransfer.Origin = .node(NodeID(2)), hasGroup: Bool = true
+  ) throws {
     var transfer = VolumeTransfer(
       volume: "pvc-" + name, claim: "shop/" + name, from: "n2", to: NodeID(3), origin: origin)
     transfer.path = "/volumes/pvc-" + name
     transfer.reclaimPolicy = "Retain"
+    if hasGroup {
+      transfer.group = TransferGroup(id: 11 + UInt64(host.state.volumeEvents.count), size: 1)
+    }
     try host.record(.volume(.moving(transfer)))
   }
 
@@ -62,7 +74,21 @@ extension ControllerCase {
 
 @Suite struct TransferControllerTests {
   private let bench: ControllerBench
-  private let receive = VolumeJob.receive(volume: "pvc-c", transfer: 15)
+
+  /// The index of the next event.
+  private var next: UInt64 { 11 + UInt64(bench.host.state.volumeEvents.count) }
+  /// The stages that n3 was asked to take for the volume c.
+  private var stages: [TransferStage] {
+    bench.jobs.compactMap {
+      if case .transfer(["pvc-c"], _, let stage, _) = $0 { stage } else { nil }
+    }
+  }
+  /// The nodes that were asked to retire their folder of it.
+  private var retiring: [NodeID] {
+    bench.host.errands.value.compactMap {
+      if case .volume(.volumeJob(.retire("pvc-c", _), let node)) = $0 { node } else { nil }
+    }
+  }
 
   init() async throws {
     bench = try ControllerBench(.transfers)
@@ -88,7 +114,7 @@ extension ControllerCase {
     #expect(volume.spec.persistentVolumeReclaimPolicy == "Retain" && volume.followsLabel)
   }
 
-  @Test("No data is fetched while a Node has the label, or a pod may have the volume")
+  @Test("The last pass waits while a Node has the label, or a pod may have the volume")
   func order() async throws {
     let label = PersistentVolume.labelPrefix + "pvc-c"
     try bench.api.edit(Node.self, "n2") { $0.metadata.labels[label] = "here" }
@@ -100,26 +126,43 @@ extension ControllerCase {
       !bench.isEnding("db") && bench.alerts == ["the pods of shop/c wait while it is moved to n3"])
     try bench.api.edit(Node.self, "n2") { $0.metadata.labels[label] = nil }
     try await bench.settle()
-    #expect(bench.isEnding("db") && !bench.jobs.contains(receive))
+    #expect(bench.isEnding("db") && stages == [.copying])
     bench.api.remove(Pod.self, "shop/db")
     try await bench.settle()
-    #expect(bench.jobs.suffix(2) == [receive, .retire(volume: "pvc-c", placement: 16)])
+    #expect(stages == [.copying, .stopping, .installing] && retiring == [NodeID(2)])
     #expect(bench.placement(of: "c")?.formerNodes == ["n2"] && bench.alerts.isEmpty)
   }
 
   @Test(
-    "A move that fails leaves the volume where it was, and only the other folder is retired",
+    "A move that fails leaves the volume where it was, and no folder is retired",
     arguments: [.success(.jobEnded(.init(problem: "no room"))), .failure(Failure("no room"))]
       as [Result<ErrandResult, Failure>])
   func failure(result: Result<ErrandResult, Failure>) async throws {
-    bench.host.state.results[.volume(.volumeJob(receive, on: NodeID(3)))] = result
+    let job = VolumeJob.transfer(volumes: ["pvc-c"], group: next, stage: .copying, step: next)
+    bench.host.state.results[.volume(.volumeJob(job, on: NodeID(3)))] = result
     try bench.beginMove(of: "c")
     try await bench.settle()
     #expect(
       bench.placement(of: "c")?.node == "n2" && bench.placement(of: "c")?.problem == "no room")
-    #expect(
-      bench.host.errands.value.last
-        == .volume(.volumeJob(.retire(volume: "pvc-c", placement: 16), on: NodeID(3))))
+    #expect(retiring == [])
+  }
+
+  @Test(
+    "A transfer that release 0.4.0 left open ends at once, by an event that 0.7.0 accepts too",
+    arguments: [VolumeTransfer.Origin.node(NodeID(2)), .backup(snapshot: "1")])
+  func withoutGroup(origin: VolumeTransfer.Origin) async throws {
+    try bench.addUser("db", of: "c")
+    // Its leader was replacing the object.
+    bench.api.remove(PersistentVolume.self, "pvc-c")
+    try await bench.settle()
+    let count = bench.host.state.volumeEvents.count
+    try bench.beginMove(of: "c", from: origin, hasGroup: false)
+    try await bench.settle()
+    let placement = try #require(bench.placement(of: "c"))
+    #expect(Array(bench.host.state.volumeEvents[(count + 1)...]) == [.placed(placement)])
+    #expect(placement.node == "n2" && placement.problem.hasSuffix("Repeat the command"))
+    #expect(bench.api[PersistentVolume.self, "pvc-c"]?.followsLabel == true)
+    #expect(stages == [] && retiring == [NodeID(3)] && !bench.isEnding("db"))
   }
 
   @Test("The old folder stays while the new node lacks the volume")
@@ -128,7 +171,7 @@ extension ControllerCase {
       .noDirectory)
     try bench.beginMove(of: "c")
     try await bench.settle()
-    #expect(bench.placement(of: "c")?.node == "n3" && bench.jobs.last == receive)
+    #expect(bench.placement(of: "c")?.node == "n3" && retiring == [])
   }
 
   @Test("A machine that is down ends a move, and a restore does not wait for its fenced pods")
@@ -175,8 +218,8 @@ extension ControllerCase {
     }
   }
 
-  @Test("No transfer ends the pod that keeps a deleted claim", arguments: [true, false])
-  func deletedClaim(inGroup: Bool) async throws {
+  @Test("No transfer ends the pod that keeps a deleted claim")
+  func deletedClaim() async throws {
     try bench.addUser("db", of: "c")
     try bench.api.edit(PersistentVolumeClaim.self, "shop/c") {
       $0.metadata.deletionTimestamp = "now"
@@ -190,7 +233,7 @@ extension ControllerCase {
     try await bench.settle()
     var transfer = VolumeTransfer(
       volume: "pvc-c", claim: "shop/c", from: "n2", to: NodeID(2), origin: .backup(snapshot: "1"))
-    transfer.group = inGroup ? TransferGroup(id: 1, size: 1) : nil
+    transfer.group = TransferGroup(id: 1, size: 1)
     try bench.host.record(.volume(.moving(transfer)))
     try await bench.settle()
     #expect(bench.placement(of: "c")?.problem.hasSuffix("was deleted") == true)

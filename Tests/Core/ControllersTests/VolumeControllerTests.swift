@@ -208,6 +208,9 @@ extension ControllerCase {
 
     try bench.beginMove(of: "a")
     try await bench.settle()
+    #expect(try holders() == ["n2"])
+    try bench.host.record(.volume(.advanced(.init(group: 11, from: .copying, to: .stopping))))
+    try await bench.settle()
     #expect(try holders() == [])
     let state = bench.host.state.setup.volumes
     let transfer = try #require(state.transfers["pvc-a"])

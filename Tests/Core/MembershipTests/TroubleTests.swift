@@ -24,13 +24,12 @@ struct TroubleTests {
       fitness: .stalled)
   }
 
-  @Test("Nothing is recorded until every server has a release that reads it")
+  @Test("A log has all trouble from the moment at which every server reads it")
   func readers() throws {
     var harness = try ClusterHarness.controlPlane(3)
     let command = Command.recordTrouble(.began(stalled(harness)))
     try upgrade(1...2, in: &harness)
     #expect(!harness.cluster.recordsTrouble)
-    #expect(throws: Refusal.versionTooOld(["n3"], format: 6)) { try harness.submit(command) }
     try upgrade(3...3, in: &harness)
     #expect(harness.cluster.recordsTrouble && harness.cluster.eventFormat < 6)
     // A silent node has not told this leader what it reads.

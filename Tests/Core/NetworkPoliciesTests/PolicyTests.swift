@@ -46,10 +46,8 @@ private struct PolicyDice {
 }
 
 @Suite struct PolicyTests {
-  @Test(
-    "The nodes' rules let pass exactly what `muster why` reads from the policies",
-    arguments: [true, false])
-  func rulesAgreeWithVerdicts(hasSets: Bool) throws {
+  @Test("The nodes' rules let pass exactly what `muster why` reads from the policies")
+  func rulesAgreeWithVerdicts() throws {
     var outcomes: Set<Bool> = []
     for seed in UInt64(1)...40 {
       var dice = PolicyDice(generator: SplitMix64(seed: seed))
@@ -63,9 +61,7 @@ private struct PolicyDice {
       let inputs = world.inputs
       let parts = [
         "n1": ClusterPolicy(inputs).part(of: "n1"), "n2": ClusterPolicy(inputs).part(of: "n2"),
-      ].mapValues { hasSets ? $0 : $0.withoutSets }
-      let allowRules = parts.values.flatMap(\.profiles).joined()
-      #expect(hasSets || allowRules.allSatisfy { $0.pods == nil && $0.furtherPorts == nil })
+      ]
       let ports: [(UInt16, PortRange.Transport)] = [(80, .tcp), (85, .tcp), (80, .udp)]
       for from in world.pods {
         for to in world.pods where to != from {

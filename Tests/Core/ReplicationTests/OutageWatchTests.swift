@@ -8,7 +8,7 @@ import Testing
     let record = NodeRecord(
       id: NodeID(id), name: "n\(id)", role: id <= 3 ? .controlPlane : .worker,
       endpoints: Endpoints(cluster: try #require(Address("10.0.0.\(id):25000"))),
-      key: Digest(words: [id, 0, 0, 0]), failureDomain: "1", version: "0.3.0+kubelet.1.34.3")
+      key: Digest(words: [id, 0, 0, 0]), failureDomain: "1", version: "0.7.0+kubelet.1.34.3")
     return Member(
       record: record, joined: Timestamp(milliseconds: 0), joinIndex: id,
       datastoreRole: id <= 3 ? .voter : nil,

@@ -15,7 +15,7 @@ extension Program {
     /// Their handlers look at whose key it is.
     private static let ofAnyKey = ofAnyone.union([
       "membershipState", "membership", "succession", "holdings", "inviteLostNode", "program",
-      "volumeContent", "volumeDigest", "volumeChanges", "serverNotice",
+      "volumeDigest", "volumeChanges", "serverNotice",
     ])
     private static let ofWorker = ofAnyKey.union([
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",

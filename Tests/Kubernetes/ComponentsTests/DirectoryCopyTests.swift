@@ -53,7 +53,10 @@ import Testing
   private func expectEqual(_ context: String) async throws {
     try send()
     try copy()
-    let list = "find . -type f -printf '%p %n %T@\\n' -o -printf '%p %T@\\n' | sort | sha256sum"
+    let list = """
+      find . -type f -printf '%p %n %T@\\n' -exec cksum {} + -o -printf '%p %T@\\n' |
+        sort | sha256sum
+      """
     for name in ["near", "far"] {
       #expect(
         try DirectoryDigest.of("\(base)/\(name)") == DirectoryDigest.of(base + "/from"),
@@ -110,6 +113,18 @@ import Testing
       try await shell("printf \(letter) | dd of=big bs=1 seek=3000000 conv=notrunc")
       #expect(try send() < 2 << 20)
       try await expectEqual(letter)
+    }
+  }
+
+  @Test("A stream that is cut off is refused")
+  func cutStream() async throws {
+    try await shell("seq 1000000 >big")
+    let size = try send()
+    try await shell("truncate -s \(size / 2) ../stream")
+    let file = open(base + "/stream", O_RDONLY | O_CLOEXEC)
+    defer { close(file) }
+    #expect(throws: Failure.self) {
+      try DirectoryCopy(from: "-", to: base + "/cut").run(input: file)
     }
   }
 

@@ -55,14 +55,6 @@ import Testing
       }
     }
     #expect(try states == ["THAWED\n", "THAWED\n"])
-
-    var saver = VolumeSaver(directories, of: "1", BackupJobContext(at: .now)) { _ in
-      throw CancellationError()
-    }
-    saver.pause = pause
-    let groups = try await saver.groups(
-      of: ["a", "c", "d", "b"].map { .init(name: "pvc-\($0)", claim: $0) })
-    #expect(Set(groups.map { $0.map(\.claim) }) == [["a", "b"], ["c"], ["d"]])
   }
 
   @Test("Another process thaws pods whose copy hangs, and that copy does not count")
@@ -84,9 +76,9 @@ import Testing
   }
 
   @Test(
-    "The digest of a folder outlasts tar, and changes with all that a move keeps",
+    "The digest of a folder outlasts a copy, and changes with what a move keeps beside the contents",
     arguments: [
-      "printf x | dd of=holes bs=1 seek=5 conv=notrunc 2>/dev/null; touch -d @7 holes",
+      "echo d >>holes; touch -d @7 holes",
       "chmod 600 file", "mv file renamed", "ln -sfn /usr link", "mkdir empty", "touch -d @8 file",
       "python3 -c 'import os; os.setxattr(\"file\", \"user.a\", b\"c\")' || chmod 600 file",
     ])
@@ -100,11 +92,7 @@ import Testing
       python3 -c 'import os; os.setxattr("file", "user.a", b"b")' || true
       touch -d @7 file holes
       """#)
-    try await DirectoryPipe.packing(base + "/from/pvc-1") { source in
-      try await DirectoryPipe.unpacking(into: base + "/to") { target in
-        while let part = try await source.next() { try await target.write(part) }
-      }
-    }
+    try await shell("cp -a \(base)/from/pvc-1 \(base)/to")
     let original = try DirectoryDigest.of(base + "/from/pvc-1")
     #expect(try DirectoryDigest.of(base + "/to/pvc-1") == original)
     try await shell("cd \(base)/to/pvc-1; cp --sparse=never -p holes full; mv full holes")
@@ -113,25 +101,19 @@ import Testing
     #expect(try DirectoryDigest.of(base + "/to/pvc-1") != original)
   }
 
-  @Test("An archive that is cut off is refused")
-  func cutArchive() async throws {
-    try await shell("mkdir from to; head -c 3000000 /dev/urandom >from/file")
-    await #expect(throws: Failure.self) {
-      try await DirectoryPipe.packing(base + "/from") { source in
-        try await DirectoryPipe.unpacking(into: base + "/to") {
-          try await $0.write(source.next() ?? [])
-        }
-      }
-    }
-  }
-
   @Test(
     "What a restore replaces, and what has moved away, stays in the trash and does not come back")
   func replacing() async throws {
     let path = try await directories.perform(.init(.make, "pvc-1"), at: .now)
-    try await shell("touch \(path)/old; mkdir new; touch new/new; ln -s /etc link")
-    #expect(throws: Failure.self) { try directories.install(base + "/link", as: "pvc-1", at: .now) }
-    try directories.install(base + "/new", as: "pvc-1", at: .now)
+    let arrival = try TransferDirectory(of: "pvc-1", in: 7, directories)
+    try await shell(
+      """
+      touch \(path)/old; mkdir -p data-volumes/transfers/pvc-1.7/data
+      cd data-volumes/transfers/pvc-1.7; touch data/new
+      """)
+    await #expect(throws: Failure.self) { try await TransferDirectory.install([arrival]) }
+    try await shell("touch data-volumes/transfers/pvc-1.7/whole")
+    try await TransferDirectory.install([arrival])
     #expect(try PathReader.names(in: path) == ["new"])
     try await directories.discard("pvc-1", because: .moved, at: .now)
     #expect(try await directories.perform(.init(.find, "pvc-1"), at: .now) == "")

@@ -37,9 +37,6 @@ extension Routes {
         try await KubernetesAdministrator(agent).drainForMaintenance($0.target, report: $2)
       },
       answer(API.addUser) {
-        try await KubernetesAdministrator(agent).add($0.body, actor: $0.actor).kubeconfig
-      },
-      answer(API.addTeamUser) {
         try await KubernetesAdministrator(agent).add($0.body, actor: $0.actor)
       },
       answer(API.revokeUser) {

@@ -42,7 +42,7 @@ struct AdmissionRules {
   /// Applies all rules. The first that throws gives the refusal.
   func plan() throws -> Plan {
     try requireCloseClock()
-    try requireSameFormat()
+    try requireFittingVersion()
     // The refusals after this one reveal something about the cluster.
     try requireInvitation()
     try requireOriginal()
@@ -71,8 +71,9 @@ struct AdmissionRules {
     throw AdmissionMessages.clocksDiffer(by: distance)
   }
 
-  private func requireSameFormat() throws {
+  private func requireFittingVersion() throws {
     guard let request else { return }
+    try VersionRules.requireCurrentRelease(request.version, of: request.name, to: "join")
     try VersionRules.requireSameFormat(request.eventFormat, of: request.name, to: "join")
   }
 

@@ -77,11 +77,18 @@ struct JoinRequester {
     request.precedesJoin = join.dryRun ? nil : true
     do {
       return try await repeating(within: time, after: JoinRules.isUnanswered) {
-        try await send(request, for: intent)
+        try await requireCurrentServer(for: intent)
+        return try await send(request, for: intent)
       }
     } catch  where JoinRules.isUnanswered(error) && !node.changes.isCancelled {
       throw JoinMessages.checksUnanswered(error)
     }
+  }
+
+  /// A server of an earlier release would admit this machine, and then get no link with it.
+  private func requireCurrentServer(for intent: JoinIntent) async throws {
+    let answer = try await call(API.version, for: intent)
+    try VersionRules.requireCurrentRelease(answer["version"] ?? "", of: "the server", to: "join")
   }
 
   private func requireReachableServers(in answer: JoinAnswer) async throws {
@@ -118,14 +125,20 @@ struct JoinRequester {
   }
 
   private func send(_ request: JoinRequest, for intent: JoinIntent) async throws -> JoinAnswer {
+    var request = request
+    request.clock = node.clock.wall.milliseconds
+    return try await call(API.admit(request), for: intent)
+  }
+
+  private func call<Answer: Decodable>(_ route: Route<some Any, Answer>, for intent: JoinIntent)
+    async throws -> Answer
+  {
     guard let address = Address(host: connection.host, port: connection.port) else {
       throw JoinMessages.portIsZero
     }
-    var request = request
-    request.clock = node.clock.wall.milliseconds
     let answer = try await node.send(
-      API.admit(request), to: address, certificate: intent.certificate, timeout: .seconds(15))
-    return try JSON.decode(JoinAnswer.self, answer)
+      route, to: address, certificate: intent.certificate, timeout: .seconds(15))
+    return try JSON.decode(Answer.self, answer)
   }
 
   /// Repeats an attempt after errors that may pass. When the time is over, throws the last of them.

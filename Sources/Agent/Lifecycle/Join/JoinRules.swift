@@ -73,11 +73,8 @@ enum JoinRules {
   {
     let problems = tried.problems.values.sorted()
     guard !problems.isEmpty else { return [] }
-    // An earlier release does not say which servers are in contact. The answering one surely is.
-    let knowsContact = answer.members.contains { $0.isInContact != nil }
-    let missesNeededServer = !isWorker && (knowsContact || tried.problems[answer.name] != nil)
     let missesAll = problems.count == servers(in: answer, isWorker: isWorker).count
-    if missesAll || missesNeededServer {
+    if missesAll || !isWorker {
       throw JoinMessages.unreachable(problems, isWorker: isWorker)
     }
     return problems

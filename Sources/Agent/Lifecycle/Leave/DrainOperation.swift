@@ -101,8 +101,7 @@ package struct DrainOperation: Sendable {
         return Nothing()
       }
     } catch {
-      // The command goes on: release 0.2.0 does not know this request, and a server that has
-      // withdrawn starts again by itself after a while.
+      // The command goes on: a server that has withdrawn starts again by itself after a while.
       let verb = isWithdrawn ? "withdraw" : "resume"
       node.logger.warning("cannot \(verb) the API server of \(member.name): \(error)")
     }

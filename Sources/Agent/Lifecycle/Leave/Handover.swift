@@ -32,7 +32,7 @@ package struct Handover: Sendable {
     }
     let stranded = HandoverRules.workers(strandedBy: member, in: cluster, health).prefix(5)
     return notes
-      + stranded.map { LeaveMessages.strandedWorker($0.name, isTold: HandoverRules.takesPart($0)) }
+      + stranded.map { LeaveMessages.strandedWorker($0.name) }
   }
 
   /// Waits until the other servers have all that a member has, and throws if something is left.

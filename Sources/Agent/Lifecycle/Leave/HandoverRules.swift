@@ -1,19 +1,12 @@
-package import Membership
+import Membership
 import Projections
 
 /// Who has to take over what only a departing server has, and who would miss that server.
 package enum HandoverRules {
-  /// Returns whether a member runs a release that knows handovers.
-  package static func takesPart(_ member: Member) -> Bool {
-    !member.record.reported.precedes("0.5.0")
-  }
-
   /// Returns the servers to ask, in order; none if the member has nothing to hand over.
   static func successors(of member: Member, in cluster: Cluster) -> [Member] {
     guard member.isActive, member.isControlPlane, cluster.setup.since != nil else { return [] }
-    let others = cluster.controlPlane.filter {
-      $0.id != member.id && !$0.record.isArbiter && takesPart($0)
-    }
+    let others = cluster.controlPlane.filter { $0.id != member.id && !$0.record.isArbiter }
     let byAge = others.sorted { $0.joinIndex < $1.joinIndex }
     return byAge.filter { !$0.isSuspected } + byAge.filter(\.isSuspected)
   }

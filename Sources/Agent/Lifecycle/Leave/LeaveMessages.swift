@@ -152,9 +152,7 @@ enum LeaveMessages {
     return "\(onlyCopies(titles, on: name)); another server has to fetch that"
   }
 
-  static func strandedWorker(_ name: String, isTold: Bool) -> String {
-    let outlook =
-      isTold ? "The servers tell it once it is back" : "It needs muster 0.5.0 to find them"
-    return "\(name) is out of contact, and may know no other server. \(outlook)"
+  static func strandedWorker(_ name: String) -> String {
+    "\(name) is out of contact, and may know no other server. The servers tell it once it is back"
   }
 }

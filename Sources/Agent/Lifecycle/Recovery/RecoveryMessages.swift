@@ -8,8 +8,6 @@ import Projections
 enum RecoveryMessages {
   // MARK: recover
 
-  static let tooOld = "runs a version of muster before 0.2.0. Upgrade it, or stop its agent"
-
   static let unprintableReason = APIError(
     "--reason must be printable text of at most 1024 bytes", .usage)
 

@@ -29,7 +29,7 @@ enum RecoveryRules {
       return refusal.code == .notAllowed ? .silent : .refuses("says: \(refusal.error)")
     }
     let isSilence = error.exitStatus.mayPass || error.exitStatus == .identity
-    return isSilence ? .silent : .refuses(RecoveryMessages.tooOld)
+    return isSilence ? .silent : .refuses("gives no usable answer (\(error)). Stop its agent")
   }
 
   /// A worker has no log, and no incarnation of its own may make the next one overflow.

@@ -39,12 +39,6 @@ enum RoleMessages {
       code: .nodeUnreachable, .unreachable)
   }
 
-  static func knowsNoArbiters(_ member: Member) -> APIError {
-    APIError(
-      "\(member.name) runs muster 0.1.0, which knows no arbiters. Install a newer one there and "
-        + "try again", code: .version, .refused)
-  }
-
   static func onlyServingAPIServer(_ member: Member) -> APIError {
     APIError(
       "cannot make \(member.name) an arbiter: it has the only API server that serves. Add another "

@@ -94,9 +94,8 @@ package struct RoleOperation: Sendable {
     if change.role == .arbiter { try await waitUntilRecorded(change, asArbiter: true) }
   }
 
-  /// A worker of an earlier release has all programs from its join on.
   private func completePrograms(on member: Member) async throws {
-    guard !member.isControlPlane, !member.record.reported.precedes("0.6.0") else { return }
+    guard !member.isControlPlane else { return }
     var reported: [String] = []
     while true {
       let missing: [String]
@@ -175,10 +174,6 @@ package struct RoleOperation: Sendable {
   }
 
   private func setArbiter(_ isArbiter: Bool, on member: Member) async throws {
-    guard !member.record.reported.isFirstRelease else {
-      if isArbiter { throw RoleMessages.knowsNoArbiters(member) }
-      return
-    }
     try await node.call(API.arbiter.with(.on, isArbiter), at: member, timeout: .seconds(45)) {
       try await setArbiter(isArbiter)
       return Nothing()

@@ -38,6 +38,7 @@ enum RoleRules {
     throws
   {
     let action = "promote \(member.name)"
+    try VersionRules.requireCurrentRelease(answer.version, of: "it", to: action)
     try VersionRules.requireSameFormat(answer.eventFormat, of: "it", to: action)
     try VersionRules.requireReadableLog(
       of: cluster, by: member.name, reading: answer.newestEventFormat, to: action)

@@ -49,9 +49,7 @@ struct RolloutChecker {
   private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async
     -> Result<String, APIError>
   {
-    guard member.record.reported.hasSettings else {
-      return .failure(RolloutMessages.tooOld(member))
-    }
+    guard !member.record.isOutdated else { return .failure(RolloutMessages.outdated) }
     let route = API.checkRollout(plan).with(.withFiles, withFiles)
     let fetches = plan.programs != nil || !plan.tarballs.isEmpty
     // Each connection from before the node lost its power fails once, and at once.

@@ -25,11 +25,8 @@ enum RolloutMessages {
     APIError("nothing was changed: \(reason)", .refused)
   }
 
-  static func tooOld(_ member: Member) -> APIError {
-    APIError(
-      "it runs muster \(member.record.reported.release), and needs 0.3.0 or later", code: .version,
-      .refused)
-  }
+  /// Such a node is out of contact, so it counts as away.
+  static let outdated = APIError(OldestPeer.problem(with: "it"), code: .version, .unreachable)
 
   static func refused(by member: Member, _ error: APIError, _ obstacle: RolloutRules.Obstacle)
     -> APIError
@@ -39,9 +36,6 @@ enum RolloutMessages {
       switch obstacle {
       case .isNeeded: "\(reason). Start or remove it, and repeat the command"
       case .needsForce: "\(reason). To leave it out, add --force"
-      case .outdatedServers(let names):
-        "\(reason). Start it, or install muster \(RolloutRules.releaseThatLeavesOut) on "
-          + "\(joinedList(names, "and")), and repeat the command"
       case .objection: error.exitCode == .failed ? advisingRepetition(reason) : reason
       }
     return APIError(message, error.exitCode)

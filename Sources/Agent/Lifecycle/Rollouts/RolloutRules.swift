@@ -20,11 +20,7 @@ enum RolloutRules {
     case objection
     case needsForce
     case isNeeded
-    case outdatedServers([String])
   }
-
-  /// The first release of muster whose leader follows `RolloutPlan.mayLeaveOut`.
-  static let releaseThatLeavesOut = "0.7.0"
 
   /// Returns a plan with the defaults of what it unsets, and without what the cluster has already.
   /// - Returns: also the changes for which such a default was taken.
@@ -85,23 +81,14 @@ enum RolloutRules {
     toLeavingOut member: Member, _ error: APIError, of plan: RolloutPlan, in cluster: Cluster,
     _ servers: [Member]
   ) -> Obstacle? {
-    let isTooOld = error.code == .version
-    guard isTooOld || error.exitCode.mayPass else { return .objection }
-    if plan.earlierReleasesLeaveOut(member) { return nil }
+    guard error.exitCode.mayPass else { return .objection }
     var forced = plan
     forced.isForced = true
     let hasMajority = 2 * servers.count { cluster.voters.contains($0.id) } > cluster.voters.count
-    if member.isControlPlane, isTooOld || !hasMajority || !forced.mayLeaveOut(member) {
+    if member.isControlPlane, !hasMajority || !forced.mayLeaveOut(member) {
       return .isNeeded
     }
-    // Any of them may come to lead, and would then wait for the member's turn.
-    let outdated = servers.filter { $0.record.reported.precedes(releaseThatLeavesOut) }
-    if !outdated.isEmpty,
-      Rollout(plan, at: 0).steps(in: cluster).contains(where: { $0.node == member.id })
-    {
-      return member.isControlPlane ? .outdatedServers(outdated.map(\.name)) : .needsForce
-    }
-    return !isTooOld && plan.mayLeaveOut(member) ? nil : .needsForce
+    return plan.mayLeaveOut(member) ? nil : .needsForce
   }
 
   /// - Parameter releases: for each release, a node that has it.

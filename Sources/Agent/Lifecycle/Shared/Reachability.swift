@@ -57,15 +57,11 @@ package struct Reachability: Sendable {
     return peers.filter { unreachable[$0.name] == nil }
   }
 
-  /// Asks other nodes whether they reach the targets. Release 0.1.0 cannot be asked.
+  /// Asks other nodes whether they reach the targets.
   func ask(_ others: [NodeAddress], toReach targets: [ReachRequest.Target]) async -> Findings {
     let route = API.reach(ReachRequest(targets: targets))
     let names = joinedList(targets.map(\.name), "and")
-    let cluster = await node.runningReplica?.cluster()
-    let askable = others.filter {
-      cluster?.activeNode(key: $0.key)?.record.reported.isFirstRelease != true
-    }
-    let all = await askable.mapConcurrently { other in
+    let all = await others.mapConcurrently { other in
       do {
         // A probe takes up to four seconds.
         let answer = try await node.call(route, at: other, timeout: .seconds(6))

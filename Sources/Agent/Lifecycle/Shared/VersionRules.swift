@@ -5,6 +5,16 @@ import Membership
 /// Which versions of muster and Kubernetes may join, or take another role. In each rule, `action`
 /// is the rest of the message "cannot ...".
 enum VersionRules {
+  /// Refuses a node whose release precedes `OldestPeer`.
+  static func requireCurrentRelease(_ version: String, of name: String, to action: String)
+    throws(APIError)
+  {
+    guard NodeVersion(field: version).isOutdated else { return }
+    throw APIError(
+      "cannot \(action): \(OldestPeer.problem(with: name)). First \(OldestPeer.advice)",
+      code: .version, .refused)
+  }
+
   /// Refuses a node that writes its events in another format.
   /// - Parameter subject: how the message names the node.
   static func requireSameFormat(_ format: Int, of subject: String, to action: String)
@@ -17,7 +27,7 @@ enum VersionRules {
   }
 
   /// Refuses a control-plane node that cannot read all events of the log.
-  /// - Parameter format: the newest event schema that it reads; nil for release 0.1.0.
+  /// - Parameter format: the newest event schema that it reads; nil for the first.
   static func requireReadableLog(
     of cluster: Cluster, by name: String, reading format: Int?, to action: String
   ) throws(APIError) {

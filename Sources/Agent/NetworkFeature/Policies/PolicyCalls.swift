@@ -24,6 +24,7 @@ struct PolicyCalls: FeatureOperation {
 
   /// Waits until this node's rules differ from a version; nil if they do not for a while.
   func update(after version: String) async throws -> PolicyUpdate? {
+    // A server of release 0.7.0 needs the parameter `sets`.
     try await agent.longPoll(API.policyRules.with(.version, version).with(.sets)) {
       try await update(of: file.name, after: version)
     }
@@ -43,10 +44,7 @@ struct PolicyCalls: FeatureOperation {
   // MARK: On the control plane
 
   /// Does the same for any node.
-  /// - Parameter hasSets: false for a node of release 0.4.0.
-  func update(of name: String, after version: String, hasSets: Bool = true) async throws
-    -> PolicyUpdate?
-  {
+  func update(of name: String, after version: String) async throws -> PolicyUpdate? {
     let node = try agent.controlPlane("list NetworkPolicies")
     let unknown = Failure("it has not got the NetworkPolicies from an API server", .timedOut)
     guard let loop = node.observation?.controllers.loop(of: NetworkPolicyController.self)
@@ -65,7 +63,7 @@ struct PolicyCalls: FeatureOperation {
       seen = current.generation
       // All waiting nodes come here at once, and the event loop has other requests to serve.
       let update = try await withTaskExecutorPreference(globalConcurrentExecutor) {
-        try parts.part(of: name, in: policy, hasSets: hasSets)
+        try parts.part(of: name, in: policy)
       }
       guard update.version != version else { continue }
       // The objects of a node that is cut off may be older than those that the caller knows.

@@ -16,10 +16,8 @@ final class PolicyParts: Sendable {
   }
 
   /// Returns a node's part, with its version.
-  /// - Parameter hasSets: false for a node of release 0.4.0.
-  func part(of node: String, in cluster: ClusterPolicy, hasSets: Bool) throws -> PolicyUpdate {
-    let whole = cluster.part(of: node)
-    let policy = hasSets ? whole : whole.withoutSets
+  func part(of node: String, in cluster: ClusterPolicy) throws -> PolicyUpdate {
+    let policy = cluster.part(of: node)
     if let known = latest.withLock({ $0[node] }), known.policy == policy { return known }
     let version = SettingFiles.digest(of: try encode(policy)).description
     let update = PolicyUpdate(version: version, policy: policy)

@@ -53,6 +53,8 @@ package final class AppliedState: Sendable {
   let context: NodeContext
   /// Members whose identity two agents use.
   let duplicates = Mutex(DuplicateAgents())
+  /// Members that were refused for their release.
+  let outdatedPeers = Mutex<Set<NodeID>>([])
   /// Address changes of members, as they are applied.
   package let addressChanges: AsyncStream<AddressChange>
   private let addressChangesContinuation: AsyncStream<AddressChange>.Continuation
@@ -250,6 +252,10 @@ package final class AppliedState: Sendable {
       return .refuse(reply: [0], reason: "it is of cluster \(hello.cluster)")
     }
     let member = directory.entry(key)
+    guard hello.format >= OldestPeer.format else {
+      if let member { noteOutdated(member) }
+      return .refuse(reply: [0], reason: OldestPeer.problem(with: "it"))
+    }
     if let member, member.role == .controlPlane || member.id != hello.node {
       guard member.role == .controlPlane, member.id == hello.node else {
         return .refuse(reply: [0], reason: "\(member.name) is not the control-plane node it says")

@@ -29,13 +29,8 @@ extension WorkerNode: WorkerAccess {
     RequestOutcome, drain: String?
   ) {
     let route = API.depart(request.encoded()).with(.timeout, timeout)
-    do {
-      let answer = try await ask(route, timeout: timeout + .seconds(2))
-      return (try Self.outcome(in: answer.outcome), answer.drain)
-    } catch let error as APIError where error.code == .http {
-      // A server before release 0.7.0 has no such route.
-      return (try await submit(request, timeout: timeout), nil)
-    }
+    let answer = try await ask(route, timeout: timeout + .seconds(2))
+    return (try Self.outcome(in: answer.outcome), answer.drain)
   }
 
   private static func outcome(in bytes: [UInt8]) throws -> RequestOutcome {

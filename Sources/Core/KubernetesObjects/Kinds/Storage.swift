@@ -60,11 +60,6 @@ package struct PersistentVolume: APIObject {
       local = LocalPath(path: path)
       nodeAffinity = Affinity(required: selector)
     }
-
-    /// Makes the volume a directory on one node, for good.
-    package mutating func place(at path: String, on node: String) {
-      place(at: path, whereLabel: "kubernetes.io/hostname", is: node)
-    }
   }
 
   package struct Status: OmittedIfEmpty, Sendable {

@@ -2,7 +2,7 @@
 // saves the cluster. So the cluster's backup has the claims of all saved volumes.
 //
 // A round does not wait for a slow backup. It lists that as unfinished, and a later round records
-// its end. Release 0.4.0 skips that list, and the fields of `SavedData` after `reason`.
+// its end.
 
 package import Basics
 
@@ -48,7 +48,7 @@ package struct SavedData: Hashable, Sendable {
   package var reason: String
   /// The full name of the volume's claim; empty if that is not known.
   package var claim: String = ""
-  /// The index of the round in which it began; 0 if that is not known.
+  /// The index of the round in which it began. Only an event may have 0, for unknown.
   package var round: UInt64 = 0
   /// When its repository was found whole.
   package var checked: Timestamp?

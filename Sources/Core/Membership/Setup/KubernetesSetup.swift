@@ -187,7 +187,7 @@ extension KubernetesSetup {
     guard since != nil || !plan.needsKubernetes else {
       throw .setupRefused(
         "the cluster has no settings of Kubernetes yet. They are recorded once muster runs an API "
-          + "server, and every control-plane node has muster 0.3.0. See: muster nodes -o wide")
+          + "server. See: muster status")
     }
     if let open = openRollout {
       throw .setupRefused(

@@ -52,15 +52,8 @@ extension Cluster {
   }
 
   /// Unlike other new events, these do not wait until each node has told this leader what it reads:
-  /// the trouble may be that it is silent. Its version in the log is enough.
-  func record(_ request: TroubleEvent, _ context: DecisionContext) throws(Refusal) -> Decision {
-    let outdated = controlPlane.filter { member in
-      member.record.reported.precedes(Trouble.firstRelease)
-        || context.observation.formats[member.id].map { $0 < Self.troubleFormat } == true
-    }
-    guard eventFormat >= Self.troubleFormat || outdated.isEmpty else {
-      throw .versionTooOld(outdated.map(\.name), format: Self.troubleFormat)
-    }
+  /// the trouble may be that it is silent. Every node that gets a link reads them.
+  func record(_ request: TroubleEvent, _ context: DecisionContext) -> Decision {
     guard let event = troubleEvent(for: request, at: context.at) else { return already(lastIndex) }
     return context.accepted(.trouble(event))
   }

@@ -1,5 +1,8 @@
 /// Transfers that take effect together or not at all.
 package struct TransferGroup: Hashable, Sendable {
+  /// What a transfer of release 0.4.0 is read with. Its events name no group.
+  package static let missing = TransferGroup(id: 0, size: 0)
+
   /// Random.
   package var id: UInt64
   /// The number of its volumes.
@@ -24,6 +27,13 @@ package enum TransferStage: String, Codable, CaseIterable, Sendable {
 
 /// Takes a group of transfers to another stage. Of two steps from one stage, only one counts.
 package struct TransferStep: Hashable, Sendable {
+  /// Stands for the steps of `TransferGroup.missing`, which no log has. Such a transfer counts as
+  /// given up at its last moment, so the leader ends it and the volume stays on its node.
+  static let ofMissingGroup = TransferStep(
+    group: TransferGroup.missing.id, from: .installing, to: .failed,
+    problem: "an upgrade of muster has interrupted it, and a restore may have replaced the folder. "
+      + "Repeat the command")
+
   package var group: UInt64
   package var from: TransferStage
   package var to: TransferStage

@@ -1,5 +1,5 @@
 // Where volumes are, and what the backups have of them. The log knows a volume from its first move
-// or backup on, so a cluster that uses neither stays readable for release 0.3.0.
+// or backup on.
 //
 // Nodes are named, since a restored cluster gives the same machines new ids.
 
@@ -25,8 +25,7 @@ package struct VolumeTransfer: Hashable, Sendable {
   /// With these two, a new leader can finish replacing the volume's object.
   package var path: String = ""
   package var reclaimPolicy: String = ""
-  /// Nil if a node of release 0.4.0 takes part. Then the volume goes alone, and in one step.
-  package var group: TransferGroup?
+  package var group: TransferGroup = .missing
   /// The volume whose backup it gets; nil for its own.
   package var original: String?
   /// Whether it fails before its data fills the disk so far that pods are evicted.
@@ -166,8 +165,13 @@ package struct VolumeState: Hashable, Sendable {
 
   /// Returns the stage of a group of transfers; nil if it has ended.
   package func stage(of group: UInt64) -> TransferStage? {
-    guard transfers.values.contains(where: { $0.value.group?.id == group }) else { return nil }
-    return steps[group]?.value.to ?? .copying
+    guard transfers.values.contains(where: { $0.value.group.id == group }) else { return nil }
+    return lastStep(of: group)?.to ?? .copying
+  }
+
+  /// Returns the step that has brought a group to its stage; nil in the first stage.
+  package func lastStep(of group: UInt64) -> TransferStep? {
+    group == TransferGroup.missing.id ? .ofMissingGroup : steps[group]?.value
   }
 
   func contradiction(_ event: VolumeEvent) -> String? {
@@ -204,7 +208,9 @@ package struct VolumeState: Hashable, Sendable {
           deleted[name] = .init(last.value, at: index)
         }
       }
-      for data in outcome.saved {
+      for var data in outcome.saved {
+        // Release 0.4.0 names no round, and records each backup in its own.
+        if data.round == 0 { data.round = index }
         saved[data.name] = .init(data, at: index)
         deleted[data.name] = nil
       }
@@ -232,7 +238,7 @@ extension KubernetesSetup {
       switch event {
       case .moving(let transfer): [transfer]
       case .advanced(let step) where step.to != .failed:
-        volumes.transfers.values.map(\.value).filter { $0.group?.id == step.group }
+        volumes.transfers.values.map(\.value).filter { $0.group.id == step.group }
       case .advanced, .placed, .backupBegun, .backupEnded: []
       }
     if let overtaken = transfers.first(where: { isOvertaken($0, in: cluster) }) {

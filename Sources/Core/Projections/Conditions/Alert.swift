@@ -4,6 +4,8 @@ package import Membership
 package struct Alert: Codable, Hashable, Sendable {
   /// Two agents run as one member, for example after its disk was copied.
   package static let duplicateAgents = "duplicate-agents"
+  /// A member is refused, because its release precedes `OldestPeer`.
+  package static let outdatedNode: String = "outdated-node"
   /// Another cluster was started from this one's history.
   package static let successor = "successor"
   /// Machines of the preceding cluster still run as its members.
@@ -28,7 +30,7 @@ package struct Alert: Codable, Hashable, Sendable {
 
   /// One of the kinds above; a newer node may send others.
   package var kind: String
-  /// The name of its `ConditionID`, and its subject. Nodes before release 0.5.0 send neither.
+  /// The name of its `ConditionID`, and its subject.
   package var condition: String?
   package var subject: String?
   /// The affected node's id, if any.
@@ -63,7 +65,7 @@ package struct Alert: Codable, Hashable, Sendable {
       fix: "on \(node): muster start")
   }
 
-  /// Returns whether it is that alert, also as a worker or an earlier release sends it.
+  /// Returns whether it is that alert, also as a worker sends it.
   func saysStopped(_ node: String) -> Bool {
     let sentence = Self.stopped(on: node).text
     return text == sentence || text == "\(sentence)\(Self.senderMark)\(node))"
@@ -94,7 +96,6 @@ package struct Alert: Codable, Hashable, Sendable {
 extension [Alert] {
   /// The alerts without duplicates from several nodes.
   package var distinct: [Alert] {
-    // An older node passes an alert on without its condition.
     var seen: Set<[String?]> = []
     return filter { alert in
       let end = alert.text.firstRange(of: Alert.senderMark)?.lowerBound ?? alert.text.endIndex

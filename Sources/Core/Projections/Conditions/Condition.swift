@@ -26,7 +26,7 @@ package struct Condition: Hashable, Sendable {
     state = .holds
   }
 
-  /// Creates one that fails. The alert of a node before release 0.5.0 has only a kind.
+  /// Creates one that fails.
   package init(failing alert: Alert) {
     id = alert.condition ?? alert.kind
     subject = alert.subject ?? Alert.wholeCluster

@@ -10,15 +10,14 @@ package struct BackupJobContext: Codable, Sendable {
   /// check of the next.
   package static let surplusLimit: Int = 30
 
-  /// Nil under a leader of release 0.4.0.
-  package var order: StoredBackup.Order?
+  package var order: StoredBackup.Order
   private var milliseconds: Int64
-  package var retention: BackupRetention? = BackupRetention(BackupRetention.usual)
-  package var isThinningDue: Bool = true
-  /// By the names of the volumes; nil under a leader before release 0.6.0.
+  package var retention: BackupRetention?
+  package var isThinningDue: Bool = false
+  /// By the names of the volumes.
   package var shapes: [String: ClaimShape]?
-  /// The repositories in which a machine that is off may have left locks; nil before release 0.7.0.
-  package var abandoned: [String]?
+  /// The repositories in which a machine that is off may have left locks.
+  package var abandoned: [String] = []
   /// For each repository, the round of the newest backup that it must have.
   private var rounds: [String: UInt64] = [:]
   /// For each repository, the day of its last check, since 1970.
@@ -32,9 +31,6 @@ package struct BackupJobContext: Codable, Sendable {
 
   /// The leader's time. No other clock dates a backup.
   package var time: Timestamp { Timestamp(milliseconds: milliseconds) }
-
-  /// Creates the context under a leader that sends none.
-  package init(at now: Timestamp) { milliseconds = now.milliseconds }
 
   package init(for names: [String], round: UInt64, in cluster: Cluster, at now: Timestamp) {
     let setup = cluster.setup

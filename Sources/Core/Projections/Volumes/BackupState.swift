@@ -36,9 +36,7 @@ extension KubernetesSetup {
 
   /// Returns the index of the round in which the newest backup began; 0 if there is none.
   package func savedRound(of name: String) -> UInt64 {
-    guard let saved = volumes.saved[name] else { return 0 }
-    // With release 0.4.0, that is the round which has recorded it.
-    return saved.value.round == 0 ? saved.index : saved.value.round
+    volumes.saved[name]?.value.round ?? 0
   }
 
   /// Whether the cluster's backup may lack the claim of a volume that has a backup.

@@ -10,8 +10,6 @@ package enum VolumeJob: Codable, Hashable, Sendable {
   /// Does this node's part of a stage, for a group of transfers.
   /// - Parameter step: the index at which the stage began.
   case transfer(volumes: [String], group: UInt64, stage: TransferStage, step: UInt64)
-  /// Gets the data for a transfer without a group, and puts it in place.
-  case receive(volume: String, transfer: UInt64)
   /// Moves an outdated directory to the trash, after the placement with that index.
   case retire(volume: String, placement: UInt64)
 }

@@ -180,7 +180,7 @@ package struct VolumeList: Codable, Sendable {
   /// Deleted volumes of which the target has backups, the last one first.
   package var deleted: [Row] = []
   package var strays: [Stray] = []
-  /// Nil from an agent before release 0.6.0.
+  /// Nil in the list of one claim.
   package var copies: [Copy]?
   /// What a total loss costs beyond the ages of the rows; nil if it costs nothing more.
   package var clusterStake: String?
@@ -192,8 +192,7 @@ package struct VolumeList: Codable, Sendable {
   package mutating func addDeleted(in setup: KubernetesSetup, at now: Timestamp) {
     for entry in setup.volumes.deleted.values.sorted(by: { $0.index > $1.index }) {
       let data = entry.value
-      // Release 0.4.0 records no round.
-      let isAtTarget = (data.round == 0 ? entry.index : data.round) > setup.backupTargetIndex
+      let isAtTarget = data.round > setup.backupTargetIndex
       guard isAtTarget || setup.hasInheritedTarget else { continue }
       guard deleted.count < Self.deletedLimit else { return }
       var row = Row(claim: data.claim, volume: data.name, node: "", state: .deleted)

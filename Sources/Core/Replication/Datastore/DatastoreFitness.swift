@@ -34,7 +34,7 @@ struct DatastoreFitness: Sendable {
 }
 
 extension DatastoreProgress.Condition {
-  /// How a follower names it to the leader. Releases up to 0.5.0 take a slow node for a fit one.
+  /// How a follower names it to the leader.
   var reportedReason: UnhealthyReason? {
     switch self {
     case .fit: nil

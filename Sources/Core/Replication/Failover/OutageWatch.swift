@@ -36,7 +36,7 @@ package struct OutageWatch: Sendable {
 
   /// Returns whether a member sends heartbeats, and has pods to lose.
   package static func watches(_ member: Member) -> Bool {
-    member.runs(.kubelet) && !member.record.hasNoNodeKey && member.record.reported.hasSettings
+    member.runs(.kubelet) && !member.record.hasNoNodeKey && !member.record.isOutdated
   }
 
   /// Returns the members whose kubelet this node has yet to reach for the first time.

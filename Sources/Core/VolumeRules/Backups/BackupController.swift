@@ -122,7 +122,7 @@ struct BackupController: Controller {
     for (node, own) in byNode.sorted(by: { $0.key < $1.key }) where nodes.contains(node) {
       guard let pods = pass.list(Pod.on(node: node)) else { return nil }
       let member = own[0].member
-      let found = BackupJob.groups(of: own.map(\.claim), on: member, with: pods, dueBackups.setup)
+      let found = BackupJob.groups(of: own.map(\.claim), with: pods, dueBackups.setup)
       groups += found.map { (member, $0) }
     }
     // An arbiter has neither the programs nor the images.

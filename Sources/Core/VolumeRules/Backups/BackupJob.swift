@@ -28,16 +28,15 @@ struct BackupJob {
 
   /// Returns a member's volumes, in the groups that are saved as of one moment.
   static func groups(
-    of claims: [PersistentVolumeClaim], on member: Member, with pods: ObjectList<Pod>,
-    _ setup: KubernetesSetup
+    of claims: [PersistentVolumeClaim], with pods: ObjectList<Pod>, _ setup: KubernetesSetup
   ) -> [[VolumeToSave]] {
     let pods = pods.filter { !$0.hasFinished }
     let dumping = pods.filter {
       $0.metadata.annotations[dumpAnnotation] != nil && $0.status.phase == "Running"
     }
-    // A node of release 0.4.0 takes only one job at a time.
-    let groups = member.hasVolumeGroups ? groups(of: claims, pods, setup) : [claims]
-    return groups.map { group in group.map { volume(of: $0, among: dumping) } }
+    return groups(of: claims, pods, setup).map { group in
+      group.map { volume(of: $0, among: dumping) }
+    }
   }
 
   /// Claims without any pod keep the group of their last backup. The files of a database that is
@@ -89,7 +88,7 @@ struct BackupJob {
       return VolumeJobResult(problem: UnfinishedBackup.nodeWasDown)
     }
     guard member.hasVolumeJobs else {
-      return VolumeJobResult(problem: "\(member.name) needs muster 0.4.0")
+      return VolumeJobResult(problem: "muster does not run on \(member.name)")
     }
     let job: VolumeJob =
       volumes.isEmpty ? .saveCluster(round: round) : .saveVolumes(round: round, volumes)
@@ -125,10 +124,8 @@ struct BackupJob {
   }
 
   /// Whether a volume of the group is not saved. A restore then passes over the others' backups, so
-  /// the log does not count them. The job of a node of release 0.4.0 is not one group.
-  private var isPartial: Bool {
-    member.hasVolumeGroups && !Set(names).isSubset(of: result?.saved.map(\.name) ?? [])
-  }
+  /// the log does not count them.
+  private var isPartial: Bool { !Set(names).isSubset(of: result?.saved.map(\.name) ?? []) }
 
   /// Returns the log's earlier backup with what the check of a later one has found; nothing if that
   /// is no news. Without the day of that check, each attempt would read more of the target.
@@ -136,7 +133,6 @@ struct BackupJob {
     guard var earlier = dueBackups.setup.newestBackup(of: data.name) else { return [] }
     let isCheckOld = earlier.checked.map { dueBackups.age(of: $0) >= .seconds(86_400) } == true
     guard isCheckOld || !data.loss.isEmpty && data.lossTime != earlier.lossTime else { return [] }
-    earlier.round = dueBackups.setup.savedRound(of: data.name)
     earlier.checked = data.checked
     earlier.loss = data.loss
     earlier.lossTime = data.lossTime
@@ -145,8 +141,7 @@ struct BackupJob {
 
   private func recordable(_ reported: SavedData, _ dueBackups: DueBackups) -> SavedData {
     var data = reported
-    // A node of release 0.4.0 goes by its own clock.
-    let earliest = member.hasVolumeGroups ? Timestamp(milliseconds: 0) : since
+    let earliest = Timestamp(milliseconds: 0)
     data.time = min(max(data.time, earliest), dueBackups.now)
     data.checked = data.checked.map { min(max($0, earliest), dueBackups.now) }
     data.reason = VolumeEvent.recordable(data.reason)

@@ -33,7 +33,7 @@ struct FrequentBackups {
     let earlier = exchange(&questions, with: [:])
     changed = []
     for (member, names) in groups {
-      guard let round = dueBackups.commonRound(of: names), member.comparesVolumes else {
+      guard let round = dueBackups.commonRound(of: names), member.hasVolumeJobs else {
         changed.formUnion(names)
         continue
       }
@@ -75,9 +75,4 @@ struct FrequentBackups {
       needed[name] = VolumeSchedule.interval(forJobsOf: ended - started, pausing: result.pause)
     }
   }
-}
-
-extension Member {
-  /// Whether its release compares volumes with their backups, and restores them after a death.
-  package var comparesVolumes: Bool { hasVolumeJobs && !record.reported.precedes("0.7.0") }
 }

@@ -69,7 +69,7 @@ package struct AutomaticRestore: Sendable {
     arrival = facts.arrival(of: volumes)
     // `requirePlace` reports why there are none.
     let able = (try? facts.check(volumes.map(\.claim)))?.targets(except: member.name) ?? []
-    targets = able.filter { !$0.record.precedesAutomaticRestores }.map(\.name)
+    targets = able.map(\.name)
     let claims = volumes.compactMap { facts.claims[$0.claim] }
     delay = claims.compactMap(DurationAnnotation.restoreAfter.value).max() ?? .zero
     if let saved = volumes.compactMap({ facts.schedule.savedTime(of: $0.fullName) }).min() {
@@ -184,16 +184,10 @@ package struct AutomaticRestore: Sendable {
         reason: "the pod \(pod.fullName) also writes to a hostPath of \(member.name)",
         fix: "give it a claim instead, mount that path read-only, \(byHand)")
     }
-    let best: Member
-    do { best = try check.bestTarget(except: member.name) } catch {
+    do { _ = try check.bestTarget(except: member.name) } catch {
       throw Obstacle(
         reason: "no other node can take it (\(error.reason))",
         fix: check.areOthersOpen(than: member.name) ? "let its pod run elsewhere, \(byHand)" : nil)
-    }
-    let needed = check.cluster.controlPlane + (targets.isEmpty ? [best] : [])
-    if let old = needed.first(where: \.record.precedesAutomaticRestores) {
-      throw Obstacle(
-        reason: "\(old.name) needs muster 0.7.0", fix: "upgrade muster on \(old.name)")
     }
   }
 
@@ -219,9 +213,4 @@ package struct AutomaticRestore: Sendable {
       "\(member.name) is fenced. Up to \(lost.wholeSeconds + 1) seconds of writes before it went "
       + "silent are lost, and any later ones; if it returns, its folder goes to its trash"
   }
-}
-
-extension NodeRecord {
-  /// An earlier release would not end such a restore when the machine comes back.
-  fileprivate var precedesAutomaticRestores: Bool { reported.precedes("0.7.0") }
 }

@@ -56,7 +56,8 @@ extension PersistentVolume {
 
   /// The label of the Node that has it.
   package var label: String { Self.labelPrefix + fullName }
-  /// Whether its pods go where that label is. Release 0.3.0 binds a volume to a host name.
+  /// Whether its pods go where that label is. A volume that release 0.3.0 made is bound to a
+  /// host name until its first move.
   package var followsLabel: Bool { spec.nodeLabels == [label] }
 
   package mutating func followLabel(at path: String) {

@@ -113,7 +113,8 @@ package struct TransferCheck: Sendable {
       throw Obstacle(description: "no node \(quoted(name)) runs pods. See: muster nodes")
     }
     guard member.hasVolumeJobs else {
-      throw Obstacle(description: "\(member.name) needs muster 0.4.0. See: muster nodes -o wide")
+      throw Obstacle(
+        description: "muster does not run on \(member.name). See: muster nodes -o wide")
     }
     guard !cluster.setup.isDown(member) else {
       throw Obstacle(description: "\(member.name) is down. Choose another node: muster nodes")

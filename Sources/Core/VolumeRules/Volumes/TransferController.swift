@@ -8,8 +8,6 @@
 //    they were. From here on, the group waits for its nodes.
 // 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
 // 6. The old directories go to the trash.
-//
-// A transfer without a group deletes the pods first, and takes steps 2 to 4 as one job.
 
 import Basics
 import ControllerKit
@@ -48,11 +46,9 @@ struct TransferController: Controller {
     let groups = Dictionary(grouping: transfers, by: \.value.group)
     for transfer in transfers {
       warn(of: transfer.value, &pass)
-      guard let group = transfer.value.group, let members = groups[group] else {
-        advance(transfer, volumes[transfer.value.volume], &pass)
-        continue
+      if let members = groups[transfer.value.group], transfer == members.last {
+        advance(transfer.value.group, members, volumes, &pass)
       }
-      if transfer == members.last { advance(group, members, volumes, &pass) }
     }
     guard pass.situation.isLeading else { return }
     for (name, placement) in state.placements.sorted(by: { $0.key < $1.key })
@@ -133,50 +129,6 @@ struct TransferController: Controller {
   }
 
   // MARK: One transfer
-
-  private mutating func advance(
-    _ transfer: Transfer, _ volume: PersistentVolume?, _ pass: inout ControllerPass
-  ) {
-    guard let claims = pass.list(PersistentVolumeClaim.all), let nodes = pass.list(Node.all)
-    else { return }
-    guard let claim = claims[transfer.value.claim], claim.spec.volumeName == transfer.value.volume,
-      !claim.metadata.isEnding
-    else { return end(transfer, because: "its claim was deleted", &pass) }
-    guard let volume, volume.followsLabel else {
-      return replace(volume, of: claim, for: transfer, &pass)
-    }
-    if let obstacle = obstacle(to: transfer.value, in: pass.cluster) {
-      return end(transfer, because: obstacle, &pass)
-    }
-    guard !nodes.contains(where: { $0.metadata.labels[volume.label] != nil }),
-      endPods(of: claim, volume, for: transfer, &pass), pass.situation.isLeading
-    else { return }
-    let reply = pass.ask(
-      "bring the data of \(claim.fullName) to \(pass.cluster.name(of: transfer.value.to))",
-      .volume(
-        .volumeJob(
-          .receive(volume: volume.fullName, transfer: transfer.index), on: transfer.value.to))
-    )
-    if case .jobEnded(let result) = reply?.result {
-      end(transfer, because: result.problem, &pass)
-    } else if let failure = reply?.failure, !transfer.value.isRestore {
-      // A restore waits for its node, which may have replaced the directory.
-      end(transfer, because: "\(failure)", &pass)
-    }
-  }
-
-  private func obstacle(to transfer: VolumeTransfer, in cluster: Cluster) -> String? {
-    var ends = [transfer.to]
-    if case .node(let source) = transfer.origin { ends.append(source) }
-    for id in ends {
-      guard let member = cluster.node(id), member.isActive, member.runs(.kubelet) else {
-        return "\(cluster.name(of: id)) has left the cluster, or runs no pods"
-      }
-      let waits = transfer.isRestore && !Member.isGone(member.name, in: cluster)
-      if cluster.setup.isDown(member), !waits { return "\(member.name) is down" }
-    }
-    return nil
-  }
 
   private func end(_ transfer: Transfer, because problem: String?, _ pass: inout ControllerPass) {
     let event = pass.cluster.setup.volumes.end(of: transfer, in: pass.cluster, problem: problem)
@@ -282,8 +234,6 @@ extension Pod {
 }
 
 extension Member {
-  /// Whether its release moves and saves volumes.
-  package var hasVolumeJobs: Bool { !record.hasNoNodeKey && !record.reported.precedes("0.4.0") }
-  /// Whether its release does so in groups.
-  package var hasVolumeGroups: Bool { hasVolumeJobs && !record.reported.precedes("0.5.0") }
+  /// Whether it moves and saves volumes, which a worker of MicroK8s does not.
+  package var hasVolumeJobs: Bool { !record.hasNoNodeKey }
 }

@@ -19,12 +19,11 @@ struct TransferGroupProgress {
     guard let stage = cluster.setup.volumes.stage(of: group.id), let first = members.first else {
       return nil
     }
-    let step = cluster.setup.volumes.steps[group.id]
     self.stage = stage
     self.group = group.id
     transfers = members.map(\.value)
-    index = step?.index ?? first.index
-    problem = stage == .failed ? step?.value.problem : nil
+    index = cluster.setup.volumes.steps[group.id]?.index ?? first.index
+    problem = stage == .failed ? cluster.setup.volumes.lastStep(of: group.id)?.problem : nil
   }
 
   /// Returns why it cannot go on; nil if it can, or has to wait.

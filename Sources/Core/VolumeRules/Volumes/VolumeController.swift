@@ -38,8 +38,6 @@ struct VolumeController: Controller {
 
     guard let volumes = pass.list(PersistentVolume.allManaged) else { return }
     let cluster = pass.cluster
-    // An earlier release would never remove a finalizer, or put a label back.
-    let isCurrent = !cluster.controlPlane.contains { $0.record.reported.precedes("0.4.0") }
     let resting = volumes.filter { cluster.setup.volumes.transfers[$0.fullName] == nil }
     for volume in resting {
       let member = Member.named(volume.node, in: cluster)
@@ -52,9 +50,9 @@ struct VolumeController: Controller {
         finalize(volume, on: member, &pass)
       } else if volume.isToBeDeleted {
         delete(volume, on: member, &pass)
-      } else if volume.hasFinalizer != isCurrent {
+      } else if !volume.hasFinalizer {
         pass.update(volume, to: "set the finalizers of the volume \(volume.fullName)") {
-          $0.hasFinalizer = isCurrent
+          $0.hasFinalizer = true
         }
       } else if let member {
         verify(volume, on: member, among: resting.count, &pass)
@@ -70,13 +68,13 @@ struct VolumeController: Controller {
     let usable = volumes.filter {
       state.transfers[$0.fullName] == nil || !$0.isLost && !state.stopsPods(of: $0.fullName)
     }
-    label(for: usable, and: isCurrent ? new : [], &pass)
+    label(for: usable, and: new, &pass)
     warnOfDeleted(
       claims.filter {
         $0.metadata.isEnding && volumes[$0.spec.volumeName ?? ""]?.claim == $0.fullName
       }, &pass)
     for claim in new where claim.spec.volumeName == nil {
-      provide(for: claim, followsLabel: isCurrent, &pass)
+      provide(for: claim, &pass)
     }
     for volume in resting { enlarge(volume, for: claims[volume.claim], &pass) }
   }
@@ -125,9 +123,7 @@ struct VolumeController: Controller {
 
   // MARK: New volumes
 
-  private func provide(
-    for claim: PersistentVolumeClaim, followsLabel: Bool, _ pass: inout ControllerPass
-  ) {
+  private func provide(for claim: PersistentVolumeClaim, _ pass: inout ControllerPass) {
     if let obstacle = claim.obstacle {
       return warn(of: claim, "muster makes no volume: \(obstacle)", &pass)
     }
@@ -137,17 +133,16 @@ struct VolumeController: Controller {
       }
       return
     }
-    guard member.runs(.kubelet), member.record.reported.hasSettings else {
-      return warn(of: claim, "muster makes no volume: muster 0.3.0 does not run there", &pass)
+    guard member.runs(.kubelet) else {
+      return warn(of: claim, "muster makes no volume: it does not run the kubelet there", &pass)
     }
-    if let failure = make(for: claim, on: member, followsLabel: followsLabel, &pass) {
+    if let failure = make(for: claim, on: member, &pass) {
       warn(of: claim, "muster tries again: \(failure)", &pass)
     }
   }
 
   private func make(
-    for claim: PersistentVolumeClaim, on member: Member, followsLabel: Bool,
-    _ pass: inout ControllerPass
+    for claim: PersistentVolumeClaim, on member: Member, _ pass: inout ControllerPass
   ) -> ChangeFailure? {
     // The claim's author can write the annotation that names the provisioner.
     guard let classes = pass.list(StorageClass.all),
@@ -162,15 +157,11 @@ struct VolumeController: Controller {
     volume.metadata.annotations[PersistentVolume.memberAnnotation] = member.id.description
     volume.spec.persistentVolumeReclaimPolicy =
       classes[claim.spec.storageClassName]?.reclaimPolicy ?? "Retain"
-    if followsLabel {
-      // The scheduler gives a pod up for a while if its new volume fits no Node.
-      guard pass.list(Node.all)?[member.name]?.metadata.labels[volume.label] != nil else {
-        return nil
-      }
-      volume.followLabel(at: path)
-    } else {
-      volume.spec.place(at: path, on: member.name)
+    // The scheduler gives a pod up for a while if its new volume fits no Node.
+    guard pass.list(Node.all)?[member.name]?.metadata.labels[volume.label] != nil else {
+      return nil
     }
+    volume.followLabel(at: path)
     return pass.change("create a volume for the claim \(claim.fullName)", .write(.create, volume))
   }
 

@@ -5,14 +5,13 @@ extension VolumeState {
   /// Returns whether no pod may use a volume, because of its transfer.
   package func stopsPods(of volume: String) -> Bool {
     guard let transfer = transfers[volume] else { return false }
-    guard let group = transfer.value.group else { return true }
-    return ![.copying, .failed].contains(stage(of: group.id))
+    return ![.copying, .failed].contains(stage(of: transfer.value.group.id))
   }
 
   /// Returns whether a restore may have replaced some directories of a group, and not yet all.
   package func isHalfway(_ group: UInt64) -> Bool {
     stage(of: group) == .installing
-      && transfers.values.contains { $0.value.group?.id == group && $0.value.mayReplaceData }
+      && transfers.values.contains { $0.value.group.id == group && $0.value.mayReplaceData }
   }
 
   /// Returns the step that gives a group up; nil if its fate is decided.
@@ -35,7 +34,7 @@ extension VolumeState {
     // A directory that the target had before a failed transfer is not that transfer's to retire.
     let isUntouched =
       transfer.value.origin == .alreadyThere
-      || transfer.value.group.map { steps[$0.id]?.value.from != .installing } == true
+      || lastStep(of: transfer.value.group.id)?.from != .installing
     let former = Set(earlier + [transfer.value.from] + (isUntouched ? [] : [target])).subtracting([
       node
     ])

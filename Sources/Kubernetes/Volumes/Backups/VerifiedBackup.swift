@@ -38,7 +38,7 @@ struct VerifiedBackup {
     let listed = try await repository.listing()
     if listed == nil {
       try await repository.create()
-    } else if context.abandoned?.contains(repository.name) == true {
+    } else if context.abandoned.contains(repository.name) {
       try await repository.removeAllLocks()
     }
     self.repository = repository
@@ -154,7 +154,7 @@ struct VerifiedBackup {
   /// Deletes a draft that is not whole, and returns the error for it.
   private func discard(_ report: ResticReport, because reason: String) async -> Failure {
     var message = reason
-    // restic alone, or muster 0.4.0, would take the draft for the newest backup.
+    // restic alone would take the draft for the newest backup.
     do {
       try await repository.change(["forget", report.snapshot], limit: ResticRepository.listLimit)
     } catch {

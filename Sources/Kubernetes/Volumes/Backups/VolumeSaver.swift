@@ -49,13 +49,11 @@ package struct VolumeSaver: Sendable {
     context.time + (moment - start)
   }
 
-  /// Saves one group. A leader of release 0.4.0 names all volumes of the node instead.
+  /// Saves one group.
   package func save(_ volumes: [VolumeToSave]) async -> VolumeJobResult {
     var result = VolumeJobResult()
     do {
-      try await tryAll(context.order == nil ? groups(of: volumes) : [volumes]) { group in
-        try await alone(with: group) { try await save(group, into: &result) }
-      }
+      try await alone(with: volumes) { try await save(volumes, into: &result) }
     } catch {
       result.problem = "\(error)"
     }
@@ -73,18 +71,6 @@ package struct VolumeSaver: Sendable {
     while !Self.busy.withLock({ take(&$0) }) { try await Task.sleep(for: .milliseconds(200)) }
     defer { Self.busy.withLock { $0.subtract(paths) } }
     try await body()
-  }
-
-  /// Volumes that share a pod are copied in one pause, as are a database's files and its log.
-  func groups(of volumes: [VolumeToSave]) async throws -> [[VolumeToSave]] {
-    var groups: [(pods: Set<String>, volumes: [VolumeToSave])] = []
-    for volume in volumes {
-      let pods = try await pause.users(of: [volume.name])
-      let related = groups.filter { !$0.pods.isDisjoint(with: pods) }
-      groups.removeAll { !$0.pods.isDisjoint(with: pods) }
-      groups.append((pods.union(related.flatMap(\.pods)), related.flatMap(\.volumes) + [volume]))
-    }
-    return groups.map(\.volumes)
   }
 
   private func save(_ group: [VolumeToSave], into result: inout VolumeJobResult) async throws {
@@ -182,7 +168,7 @@ package struct VolumeSaver: Sendable {
         throw error
       }
     }
-    copies.noteSaved(names, in: context.order?.round)
+    copies.noteSaved(names, in: context.order.round)
   }
 
   // MARK: Live

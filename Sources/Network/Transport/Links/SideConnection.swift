@@ -8,7 +8,7 @@ import NIOPosix
 
 /// What a `PeerLinks` is for.
 enum LinkRole: Sendable {
-  /// The only links of a node, as up to release 0.5.0.
+  /// The only links of a node.
   case plain
   /// They offer side links, and pass those that arrive on.
   case main(passOn: @Sendable (SideConnection) -> Void)

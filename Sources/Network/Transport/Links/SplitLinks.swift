@@ -15,7 +15,7 @@ package enum SideEvent: Sendable {
 ///
 /// The *main* links are `PeerLinks` on the first loop. Frames of the side group take a second
 /// connection, the *side link*, which the second loop serves itself, so they wake no other thread.
-/// They take the main link while there is no side link, as with a peer of release 0.5.0.
+/// They take the main link while there is no side link.
 ///
 /// Either way, a frame of the side group is delivered only after the main loop has handled all
 /// frames that its sender queued before it, and has run the tasks that it started for them. See

@@ -38,7 +38,8 @@ extension VolumeWorld {
     if dice.chance(percent: 2) { dice.pick(Array(annotated))?.isIdle.toggle() }
     // A machine may return at any stage.
     for transfer in cluster.setup.volumes.transfers.values.sorted(by: { $0.index < $1.index }) {
-      guard let group = transfer.value.group, let source = deaths.sources[group.id]?.machine,
+      let group = transfer.value.group
+      guard let source = deaths.sources[group.id]?.machine,
         source.offUntil != nil, dice.chance(percent: 6)
       else { continue }
       source.offUntil = now

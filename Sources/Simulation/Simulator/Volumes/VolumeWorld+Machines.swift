@@ -133,7 +133,6 @@ extension VolumeWorld {
       if state.transfers[volume] == nil, state.placements[volume]?.value.node != machine.name {
         machine.directories[volume] = nil
       }
-    case .receive: fail("a transfer has no group")
     }
     return work
   }

@@ -115,14 +115,13 @@ package final class VolumeWorld {
   }
 
   private func form() {
-    let release = hasDeaths ? "0.7.0" : "0.5.0"
     let members = machines.compactMap { machine -> Member? in
       guard let address = Address("10.0.0.\(machine.id.rawValue):25000") else { return nil }
       let isServer = machine === machines[0]
       let record = NodeRecord(
         id: machine.id, name: machine.name, role: isServer ? .controlPlane : .worker,
         endpoints: Endpoints(cluster: address), key: Digest(words: [1, 0, 0, machine.id.rawValue]),
-        failureDomain: "1", version: "\(release)+\(isServer ? "kubernetes" : "kubelet").1.34.3")
+        failureDomain: "1", version: "0.7.0+\(isServer ? "kubernetes" : "kubelet").1.34.3")
       return Member(record: record, joined: wallTime, joinIndex: 0, endpointIndex: 0)
     }
     var setup = KubernetesSetup()

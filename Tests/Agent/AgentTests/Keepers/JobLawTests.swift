@@ -16,9 +16,8 @@ import Volumes
 struct JobLawTests {
   enum Kind: CaseIterable {
     case save, saveCluster, restore, move, retire, make, trash, find, measure, stopPods
-    case restoreGroup, moveGroup
 
-    var isGroup: Bool { self == .restoreGroup || self == .moveGroup }
+    var isGroup: Bool { self == .restore || self == .move }
   }
 
   private static let row = "/data-volumes/pvc-1/row"
@@ -39,7 +38,7 @@ struct JobLawTests {
     node.log.admit(2)
     var transfer = VolumeTransfer(
       volume: "pvc-1", claim: "a/b", from: "n2", to: NodeID(1),
-      origin: [.move, .moveGroup].contains(kind) ? .node(NodeID(2)) : .backup(snapshot: "1"))
+      origin: kind == .move ? .node(NodeID(2)) : .backup(snapshot: "1"))
     if kind.isGroup {
       transfer.group = TransferGroup(id: 7, size: 2)
       try machine.write("precious", to: Self.otherRow)
@@ -50,13 +49,9 @@ struct JobLawTests {
       $0.volumes.apply(.placed(placement), at: 2)
       if kind != .retire { $0.volumes.apply(.moving(transfer), at: 3) }
     }
-    guard kind == .move || kind == .moveGroup else { return }
-    try machine.write("new", to: "/n2/pvc-1/row")
-    let tar = await SystemAccess().run(
-      ["tar", "-c", "-C", machine.path("/n2"), "pvc-1"], .longTimeout)
+    guard kind == .move else { return }
     node.answers.replace(by: [
       API.volumeChanges.path: Array("new".utf8),
-      API.volumeContent.path: Array(tar.text.utf8),
       API.volumeDigest.path: Array(hex(Array("new".utf8)).utf8),
     ])
   }
@@ -70,7 +65,10 @@ struct JobLawTests {
       let access = TargetAccess(
         target: target, credentials: [:],
         passwords: ["pvc-1": "x", "pvc-2": "x", SavedData.cluster: "x"])
-      let result = try await VolumeJobRunner(node).run(JobRequest(job, access: access))
+      var request = JobRequest(job, access: access)
+      request.terms = BackupJobContext(for: [], round: 1, in: Cluster(), at: .now)
+      request.terms?.isThinningDue = true
+      let result = try await VolumeJobRunner(node).run(request)
       if let problem = result.problem { throw Failure(problem) }
       return result.saved
     }
@@ -84,9 +82,6 @@ struct JobLawTests {
       return try await job(.saveCluster(round: 1)).count == 1
         && machine.facts.value["snapshot"] == "objects"
     case .restore, .move:
-      try await job(.receive(volume: "pvc-1", transfer: 3))
-      return machine.text(of: Self.row) == "new"
-    case .restoreGroup, .moveGroup:
       let stages: [TransferStage] = [.copying, .stopping, .installing]
       for stage in stages.drop(while: { $0 != node.setup.value.volumes.stage(of: 7) }) {
         node.setup.withLock {

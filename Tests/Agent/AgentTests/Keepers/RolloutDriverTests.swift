@@ -33,7 +33,7 @@ private struct RolloutBench {
       .endpointRefreshed(
         .init(
           node: NodeID(n), endpoints: endpoints, apiserverReady: isReady,
-          version: "0.3.0+kubernetes.1.34.3")))
+          version: "0.7.0+kubernetes.1.34.3")))
   }
 
   var position: RolloutPosition? { get async { await log.cluster().setup.rollout?.position } }

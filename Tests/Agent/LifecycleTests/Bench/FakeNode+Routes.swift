@@ -38,6 +38,8 @@ extension FakeNode: NodeCaller {
     case API.admit.path:
       let request = try JSON.decode(JoinRequest.self, body)
       return try JSON.encode(await Admission(self).admit(request, key: client.state.value.key))
+    case API.version.path:
+      return try JSON.encode(["version": NodeVersion(field: roleAnswer().version).release])
     case API.reach.path:
       let targets = try JSON.decode(ReachRequest.self, body).targets
       return try JSON.encode(await Reachability(self).reach(targets))

@@ -58,8 +58,8 @@ final class FakeNode: ActingNode, IntentStore {
   ) -> NodeRecord {
     let version =
       role == .controlPlane && file.isArbiter == true
-      ? NodeVersion("0.6.0", duty: .arbiter).field
-      : role == .worker ? "0.6.0+kubelet.1.36.0" : "0.6.0+kubernetes.1.36.0"
+      ? NodeVersion("0.7.0", duty: .arbiter).field
+      : role == .worker ? "0.7.0+kubelet.1.36.0" : "0.7.0+kubernetes.1.36.0"
     return NodeRecord(
       id: file.nodeID ?? NodeID(1), name: file.name, role: role,
       endpoints: settings.endpoints(for: role), key: key, failureDomain: "1", version: version)

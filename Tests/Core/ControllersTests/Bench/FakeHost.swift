@@ -58,7 +58,7 @@ final class FakeHost: ControllerHost {
   }
 
   /// Returns a member with the address 10.0.0.ID. The members 2 and 12 are both named n2.
-  static func member(_ id: UInt64, isArbiter: Bool = false, release: String = "0.4.0") -> Member {
+  static func member(_ id: UInt64, isArbiter: Bool = false, release: String = "0.7.0") -> Member {
     let suffix = id == 1 ? "kubernetes.1.34.3" : "kubelet.1.34.3"
     let record = NodeRecord(
       id: NodeID(id), name: "n\(id % 10)", role: id == 1 || isArbiter ? .controlPlane : .worker,
@@ -112,7 +112,7 @@ final class FakeHost: ControllerHost {
     switch job {
     case .saveVolumes(_, let volumes): volumes.map { SavedData($0.name, at: clock.wall) }
     case .saveCluster: [SavedData(SavedData.cluster, at: clock.wall)]
-    case .transfer, .receive, .retire: []
+    case .transfer, .retire: []
     }
   }
 

@@ -17,7 +17,7 @@ extension FakeNode {
       .endpointRefreshed(
         .init(
           node: NodeID(1), endpoints: endpoints, apiserverReady: true,
-          version: "0.3.0+kubernetes.1.34.3")))
+          version: "0.7.0+kubernetes.1.34.3")))
   }
 
   /// Begins a rollout, and returns its driver.
