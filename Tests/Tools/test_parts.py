@@ -63,9 +63,10 @@ class TableTests(unittest.TestCase):
             guards = set(re.findall(r"`(.*?)`", row.split("|")[2]))
             self.assertTrue(guards and guards <= default, row)
 
-    def test_every_release_is_upgraded_from(self):
-        wanted = {f"upgrades/{file.parent.name}" for file in TOOLS.parent.glob("Fixtures/releases/*/commit.txt")}
-        self.assertEqual({part.name for part in TABLE if part.name.startswith("upgrades/")}, wanted)
+    def test_the_last_release_is_upgraded_from(self):
+        releases = [file.parent.name for file in TOOLS.parent.glob("Fixtures/releases/*/commit.txt")]
+        last = max(releases, key=lambda version: [int(number) for number in version.split(".")])
+        self.assertEqual([part.name for part in TABLE if part.name.startswith("upgrades/")], [f"upgrades/{last}"])
 
     def test_a_mistyped_tier_is_refused(self):
         self.assertRaises(ValueError, parts.parse, "slow waiting 1 1 1 RaftTests")

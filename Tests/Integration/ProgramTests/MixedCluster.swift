@@ -1,4 +1,4 @@
-// A cluster whose nodes change between a release and this version.
+// A cluster whose nodes change between the last release and this version.
 
 import Foundation
 import Testing
@@ -6,37 +6,21 @@ import Testing
 /// Three control-plane nodes and a worker, with clients that append all along.
 final class MixedCluster {
   enum InstalledVersion: String {
-    /// The release without a datastore, which reads only event schema 1.
-    case firstRelease = "0.1.0"
-    /// The release without settings, which reads event schemas up to 2.
-    case secondRelease = "0.2.0"
-    /// The release without an archive or backups of volumes, which reads event schemas up to 3.
-    case thirdRelease = "0.3.0"
-    /// The release without certificates for sites, which reads event schemas up to 4.
-    case fourthRelease = "0.4.0"
-    /// The release without a side link for the datastore, and without checks of its disk.
-    case fifthRelease = "0.5.0"
-    case lastRelease = "0.6.0"
+    case lastRelease = "0.7.0"
     case new
-
-    static let releasesWithSettings: [Self] = [
-      .lastRelease, .fifthRelease, .fourthRelease, .thirdRelease,
-    ]
-    static let releasesWithDatastore = releasesWithSettings + [.secondRelease]
-    static let releases = releasesWithDatastore + [.firstRelease]
 
     var program: URL {
       self == .new ? Program.executable : URL(filePath: "\(releasedPath ?? "")/muster-\(rawValue)")
     }
   }
 
-  /// The directory with the programs that `tools/build-release` builds.
+  /// The directory with the program that `tools/build-release` builds.
   static let releasedPath = ProcessInfo.processInfo.environment["RELEASED_PROGRAMS"]
 
   let sandbox: Sandbox
   let voters: [Node]
   let worker: Node
-  private var clients: [Appender]
+  private let clients: [Appender]
   /// The acknowledged values of the datastore's keys.
   private var written: [String: String] = [:]
   private var writeCount = 0
@@ -87,10 +71,7 @@ final class MixedCluster {
   func install(_ version: InstalledVersion, on node: Node) async throws {
     if node.agent?.process.isRunning == true { try #require(try await node.stop() == 0) }
     try await node.start(version)
-    // Release 0.1.0 has no such flag, so the manual asks a node that runs a later one.
-    let asked = try #require(
-      ([node] + voters).first { $0.program != InstalledVersion.firstRelease.program })
-    try await asked.succeed("status", "--wait-available", "--timeout", "60s")
+    try await node.succeed("status", "--wait-available", "--timeout", "60s")
     try await waitUntilWhole()
   }
 
@@ -103,15 +84,6 @@ final class MixedCluster {
         return status.highAvailability && status.nodes.allSatisfy { $0.status == "Ready" }
       }
     }
-  }
-
-  /// Appends events at full speed, and calls `then` while more of them arrive.
-  func appendQuickly(_ count: Int, then: () -> Void = {}) async throws {
-    let quick = (0..<6).map { Appender(voters, from: $0 % voters.count) }
-    clients += quick
-    try await waitForEvents(count)
-    then()
-    for client in quick { client.stop() }
   }
 
   /// Creates an object and changes a shared one through each of the nodes.
@@ -160,9 +132,8 @@ final class MixedCluster {
       }
       histories.append(events)
       #expect(Set(commands).count == commands.count, "on \(node.name)")
-      // Each program must understand every frame, unless the log has events too new for it.
-      let droppedFrames = node.log.split(separator: "\n").filter { $0.contains("malformed") }
-      if !node.log.contains("a newer one wrote it") { #expect(droppedFrames == []) }
+      // Each program must understand every frame.
+      #expect(node.log.split(separator: "\n").filter { $0.contains("malformed") } == [])
     }
     let count = histories.map(\.count).min() ?? 0
     #expect(Set(histories.map { $0[count - 1].hash }).count == 1)
