@@ -150,7 +150,7 @@ let layers: [Target] = [
 
   // MARK: Platform: the operating system, and C libraries made safe.
 
-  // System calls and instructions that Swift lacks.
+  // System calls that Swift lacks.
   .target(name: "CLinux", path: "Sources/Platform/CLinux"),
   .systemLibrary(name: "CLMDB", path: "Sources/Platform/CLMDB", providers: [.apt(["liblmdb-dev"])]),
   .systemLibrary(name: "CYAML", path: "Sources/Platform/CYAML", providers: [.apt(["libyaml-dev"])]),
@@ -168,11 +168,11 @@ let layers: [Target] = [
   // MARK: Storage: logs and records on disk, and questions about them.
 
   // Entries, votes, hashes and checkpoints. Never knows what a payload means.
-  library("Sources/Storage/EventLog", ["Basics", "LMDB", "Platform", "Raft", "Crypto"]),
+  library("Sources/Storage/EventLog", ["Basics", "LMDB", "Platform", "Raft", "Zlib", "Crypto"]),
   // `RequestLog` and `RecordStore`. Never knows what a request does.
   library(
     "Sources/Storage/DatastoreStorage",
-    ["CLinux", "Datastore", "LMDB", "Platform", "Raft", "DequeModule"]),
+    ["Datastore", "LMDB", "Platform", "Raft", "Zlib", "DequeModule"]),
   // Answers about any moment of a `HistorySource`. Never has a clock or a rule of its own.
   library(
     "Sources/Storage/EventHistory",
@@ -573,7 +573,7 @@ let laws: [Target] = [
     "Tests/Storage/DatastoreStorageTests",
     [
       "Basics", "Datastore", "DatastoreNode", "DatastoreStorage", "LMDB", "Raft", "Replication",
-      "TestSupport",
+      "TestSupport", "Zlib",
     ]),
   tests("Tests/Storage/EventLogTests", ["Basics", "EventLog", "LMDB", "Raft", "TestSupport"]),
   tests(

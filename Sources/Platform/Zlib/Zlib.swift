@@ -22,7 +22,14 @@ package enum Zlib {
   }
 
   /// Returns the CRC-32.
-  package static func checksum(_ bytes: ArraySlice<UInt8>) -> UInt32 {
-    UInt32(bytes.withUnsafeBufferPointer { crc32(0, $0.baseAddress, uInt($0.count)) })
+  /// - Parameter before: the checksum of the bytes before these.
+  package static func checksum(_ bytes: Span<UInt8>, after before: UInt32 = 0) -> UInt32 {
+    // zlib starts anew at a null pointer, which an empty span may have.
+    guard !bytes.isEmpty else { return before }
+    return UInt32(
+      bytes.withUnsafeBufferPointer { crc32_z(uLong(before), $0.baseAddress, $0.count) })
   }
+
+  /// Returns the CRC-32.
+  package static func checksum(_ bytes: ArraySlice<UInt8>) -> UInt32 { checksum(bytes.span) }
 }

@@ -9,6 +9,7 @@
 
 import Datastore
 import LMDB
+import Zlib
 
 struct KeyTable: Sendable {
   let table: Table
@@ -125,7 +126,8 @@ struct KeyTable: Sendable {
   // MARK: Rows
 
   private static func pointer(in row: Span<UInt8>, of key: Span<UInt8>) throws -> RecordPointer {
-    guard row.isSealed(after: Checksum.of(key)), var pointer = RecordPointer(row: row, at: 4) else {
+    guard row.isSealed(after: Zlib.checksum(key)), var pointer = RecordPointer(row: row, at: 4)
+    else {
       throw damage
     }
     if let digest = row.bigEndian64(at: 4 + RecordPointer.rowSize) {
@@ -143,7 +145,7 @@ struct KeyTable: Sendable {
   }
 
   private static func suffixes(in row: Span<UInt8>, of key: Span<UInt8>) throws -> [Suffix] {
-    guard row.isSealed(after: Checksum.of(key)) else { throw damage }
+    guard row.isSealed(after: Zlib.checksum(key)) else { throw damage }
     var suffixes: [Suffix] = []
     var offset = 4
     while offset < row.count {

@@ -14,6 +14,7 @@
 
 import LMDB
 import Raft
+import Zlib
 
 struct LogBatch {
   static let blockSize = 4096
@@ -37,7 +38,7 @@ struct LogBatch {
     init(_ term: Term, _ place: Range<Int>, in batch: [UInt8]) {
       self.term = term
       bytes = place
-      checksum = Checksum.of(batch.span.extracting(place))
+      checksum = Zlib.checksum(batch.span.extracting(place))
     }
   }
 
@@ -78,7 +79,7 @@ struct LogBatch {
       places.append(EncodedEntry(entry.term, start..<bytes.count, in: bytes))
     }
     bytes.set(UInt32(bytes.count - headerSize), at: headerSize - 8)
-    bytes.set(Checksum.of(bytes.span), at: headerSize - 4)
+    bytes.set(Zlib.checksum(bytes.span), at: headerSize - 4)
     bytes += [UInt8](repeating: 0, count: bytes.count.roundedUpToBlocks - bytes.count)
     return (bytes, places)
   }
@@ -100,7 +101,7 @@ struct LogBatch {
     var bytes = file.bytes(from: offset, to: offset + size)
     let checksum = UInt32(truncatingIfNeeded: number(68))
     bytes.set(0, at: Self.headerSize - 4)
-    guard Checksum.of(bytes.span) == checksum else { return nil }
+    guard Zlib.checksum(bytes.span) == checksum else { return nil }
     var place = Self.headerSize
     for _ in 0..<count {
       guard place + 15 <= size else { return nil }

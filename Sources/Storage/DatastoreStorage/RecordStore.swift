@@ -14,6 +14,7 @@
 
 package import Datastore
 import LMDB
+import Zlib
 
 /// The datastore's records on the disk. One thread writes; any thread reads.
 package final class RecordStore: DurableRecords, Sendable {
@@ -79,7 +80,7 @@ package final class RecordStore: DurableRecords, Sendable {
         while isFound {
           let key = cursor.key
           let terms = cursor.value
-          guard terms.span.isSealed(after: Checksum.of(key.span)),
+          guard terms.span.isSealed(after: Zlib.checksum(key.span)),
             let id = key.span.bigEndian64(at: 0), let seconds = terms.span.bigEndian64(at: 4),
             let renewals = terms.span.bigEndian64(at: 12)
           else { throw DatastoreFault("a lease is damaged") }

@@ -8,6 +8,7 @@ import DequeModule
 import Glibc
 package import Raft
 import Synchronization
+import Zlib
 
 /// The durable log of the datastore's Raft group. One thread writes; any thread reads.
 package final class RequestLog: StableLog, Sendable {
@@ -102,7 +103,7 @@ package final class RequestLog: StableLog, Sendable {
         guard let file = state.files.first(where: { $0.number == location.file }) else { break }
         var bytes = [UInt8](repeating: 0, count: location.size)
         guard pread(file.descriptor, &bytes, bytes.count, off_t(location.offset)) == bytes.count,
-          Checksum.of(bytes.span) == location.checksum, let entry = Entry(bytes, at: next)
+          Zlib.checksum(bytes.span) == location.checksum, let entry = Entry(bytes, at: next)
         else { break }
         entries.append(entry)
         next += 1

@@ -6,6 +6,7 @@
 
 import Glibc
 package import Raft
+import Zlib
 
 /// The entries after a position of the log, in memory.
 package struct SalvagedLog: StableLog {
@@ -123,12 +124,12 @@ extension LogBatch {
     if size <= room {
       var bytes = Array(file[offset..<offset + size])
       bytes.set(0, at: checksumPlace)
-      let checksum = Checksum.of(bytes.span)
+      let checksum = Zlib.checksum(bytes.span)
       let difference = checksum ^ UInt32(number(checksumPlace))
       if (0..<4).contains(where: { difference & ~(0xff << (8 * $0)) == 0 }) {
         field.set(checksum, at: 0)
         candidates.append((checksumPlace, field))
-      } else if let (place, change) = Checksum.damagedByte(difference, among: size) {
+      } else if let (place, change) = SalvagedLog.damagedByte(difference, among: size) {
         candidates.append((place, [bytes[place] ^ change]))
       }
     }
@@ -143,7 +144,7 @@ extension LogBatch {
   }
 }
 
-extension Checksum {
+extension SalvagedLog {
   /// Returns the byte whose change explains the difference of two checksums, and its changed bits.
   /// A CRC is linear: the difference is that of those bits alone, followed by zeros. So this runs
   /// the CRC backwards until only one byte is left.

@@ -5,6 +5,7 @@
 
 package import Datastore
 import LMDB
+import Zlib
 
 /// The intact records of a store. A damaged record has its key here, and cannot be read.
 package struct SalvagedRecords: DurableRecords {
@@ -105,7 +106,7 @@ package struct SalvagedRecords: DurableRecords {
     pages.forEachRow(of: table) { entry in
       let key = entry.key
       let row = pages.bytes(at: entry.place)
-      let isIntact = row.span.isSealed(after: Checksum.of(key.span))
+      let isIntact = row.span.isSealed(after: Zlib.checksum(key.span))
       if isIntact { known.insert(key) }
       // Rows that long keys share are left to the records.
       guard key.count <= 510 else { return hasLongKeys = true }
@@ -180,7 +181,7 @@ extension RecordPages {
     var rows: [[UInt8]: [UInt8]] = [:]
     forEachRow(of: table) { row in
       let value = bytes(at: row.place)
-      if value.span.isSealed(after: Checksum.of(row.key.span)) {
+      if value.span.isSealed(after: Zlib.checksum(row.key.span)) {
         rows[row.key] = Array(value[4...])
       }
     }

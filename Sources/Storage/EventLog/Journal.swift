@@ -2,6 +2,7 @@ import Glibc
 import LMDB
 package import Raft
 import Synchronization
+import Zlib
 
 /// The newest entries, which are durable in the file `journal` but not in LMDB yet.
 struct JournaledEntries: Sendable {
@@ -132,7 +133,7 @@ package final class Journal: Sendable {
     }
     bytes.append(bigEndian: UInt32(values.count))
     bytes.append(bigEndian: UInt32(size))
-    bytes.append(bigEndian: crc32(bytes))
+    bytes.append(bigEndian: Zlib.checksum(bytes[...]))
     for value in values {
       bytes.append(bigEndian: UInt32(value.count))
       bytes.append(contentsOf: value)
@@ -166,7 +167,7 @@ package final class Journal: Sendable {
     init?(_ bytes: [UInt8]) {
       guard bytes.count == headerSize, bytes.starts(with: magic) else { return nil }
       var check: [UInt8] = []
-      check.append(bigEndian: crc32(Array(bytes.dropLast(4))))
+      check.append(bigEndian: Zlib.checksum(bytes.dropLast(4)))
       guard bytes.suffix(4) == check[...] else { return nil }
       func number(_ offset: Int) -> UInt64 { bytes.span.bigEndian64(at: offset) ?? 0 }
       transactionID = Int(truncatingIfNeeded: number(8))

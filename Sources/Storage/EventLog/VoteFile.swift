@@ -1,6 +1,7 @@
 import Glibc
 import LMDB
 package import Raft
+import Zlib
 
 /// The content of the vote file: values that a node must never forget, stored a second time outside
 /// LMDB. One flipped bit in a meta page of LMDB silently undoes the last commit, and a voter that
@@ -150,7 +151,7 @@ final class VoteFileHandle: Sendable {
     for number in [sequence, voteFile.term, voteFile.vote, voteFile.commit, voteFile.boot] {
       bytes.append(bigEndian: number)
     }
-    bytes.append(bigEndian: crc32(bytes))
+    bytes.append(bigEndian: Zlib.checksum(bytes[...]))
     return bytes
   }
 
@@ -158,7 +159,7 @@ final class VoteFileHandle: Sendable {
     let body = Array(bytes.dropLast(4))
     guard bytes.starts(with: magic) else { return nil }
     var check: [UInt8] = []
-    check.append(bigEndian: crc32(body))
+    check.append(bigEndian: Zlib.checksum(body[...]))
     guard bytes.suffix(4) == check[...] else { return nil }
     let numbers = (0..<5).map { field in
       body[(8 + 8 * field)..<(16 + 8 * field)].reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
@@ -168,14 +169,4 @@ final class VoteFileHandle: Sendable {
       VoteFile(term: numbers[1], vote: numbers[2], commit: numbers[3], boot: numbers[4])
     )
   }
-}
-
-/// CRC-32 as in IEEE 802.3 and zlib.
-func crc32(_ bytes: [UInt8]) -> UInt32 {
-  var crc: UInt32 = .max
-  for byte in bytes {
-    crc ^= UInt32(byte)
-    for _ in 0..<8 { crc = crc & 1 == 1 ? crc >> 1 ^ 0xEDB8_8320 : crc >> 1 }
-  }
-  return ~crc
 }

@@ -116,7 +116,6 @@ enum Architecture {
     "Sources/Storage/EventLog/ChainHash.swift": "hashes millions of entries without copying them",
     "Sources/Storage/EventLog/LogWriter.swift": "starts a thread: pthread_create takes a pointer",
     "Sources/Core/Datastore/Bytes.swift": "compares and copies keys and values in one piece",
-    "Sources/Storage/DatastoreStorage/Checksum.swift": "checks megabytes, eight bytes at a time",
     "Sources/Storage/DatastoreStorage/RecordDirectories.swift":
       "files need system calls, which take pointers",
     "Sources/Storage/DatastoreStorage/RequestLog+Restore.swift":

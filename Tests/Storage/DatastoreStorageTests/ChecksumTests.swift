@@ -1,7 +1,6 @@
 import Raft
 import Testing
-
-@testable import DatastoreStorage
+import Zlib
 
 @Suite struct ChecksumTests {
   @Test("The checksum is CRC-32 at every length and alignment, and goes on from an earlier one")
@@ -12,9 +11,10 @@ import Testing
     for end in bytes.indices {
       state ^= UInt32(bytes[end])
       for _ in 0..<8 { state = state & 1 == 1 ? state >> 1 ^ 0xEDB8_8320 : state >> 1 }
-      let start = Checksum.of(bytes.span.extracting(..<(end % 7)))
-      let whole = Checksum.of(bytes.span.extracting((end % 7)...end), after: start)
+      let start = Zlib.checksum(bytes.span.extracting(..<(end % 7)))
+      let whole = Zlib.checksum(bytes.span.extracting((end % 7)...end), after: start)
       #expect(whole == ~state, "\(end + 1) bytes")
     }
+    #expect(Zlib.checksum(bytes.span.extracting(..<0), after: 7) == 7)
   }
 }

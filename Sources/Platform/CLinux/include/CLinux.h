@@ -102,11 +102,6 @@ void clinux_cancel_restart(void);
 // Sets the incomplete file that the handler removes before it exits; empty for none.
 void clinux_remove_on_damage(const char *path);
 
-// Reduces blocks of 16 bytes to one with the same CRC-32. `state` is that of the CRC before them;
-// the result begins with a state of 0. Returns false if the processor has no instruction for it.
-bool clinux_fold_crc(uint32_t state, const void *blocks, size_t count, uint64_t *low,
-                     uint64_t *high);
-
 // Moves the calling thread, and the children that it starts later, into a network namespace that
 // has nothing but loopback. Returns a socket that is bound to 127.0.0.1:`port` there, or -1.
 int clinux_isolate(uint16_t port);
