@@ -14,7 +14,7 @@ let settings: [SwiftSetting] = [
 /// The lowest first. Each may use all before it, so this list repeats none of muster's dependencies.
 let modules = [
   "Raft", "PlainText", "Basics", "Membership", "Projections", "Schema", "Datastore", "Replication",
-  "Zlib", "YAML", "Platform", "EventHistory", "ObjectArchive", "AgentAPI", "Distribution",
+  "Zlib", "YAML", "Platform", "ObjectArchive", "AgentAPI", "Distribution",
   "DatastoreCopy",
   "Backup",
 ]

@@ -1,6 +1,7 @@
 // Network addresses. Parsing is strict and printing canonical, so two addresses conflict exactly
 // when they are equal. Host names are resolved only when a node dials them.
 
+import Glibc
 package import PlainText
 
 /// A host without a port: an IP address of either family, or a name.
@@ -126,76 +127,36 @@ package enum Host: Hashable, Comparable, Sendable, CustomStringConvertible {
     }
   }
 
-  private static func parseIPv4(_ text: some StringProtocol) -> UInt32? {
-    let parts = text.split(separator: ".", omittingEmptySubsequences: false)
-    guard parts.count == 4 else { return nil }
-    var value: UInt32 = 0
-    for part in parts {
-      guard let octet = decimal(part, max: 255) else { return nil }
-      value = value << 8 | UInt32(octet)
-    }
-    return value
+  private static func parseIPv4(_ text: String) -> UInt32? {
+    number(text, family: AF_INET, size: 4).map { UInt32($0) }
   }
 
   private static func parseIPv6(_ text: String) throws(Invalid) -> Host {
     if text.utf8.contains(UInt8(ascii: "%")) { throw .zone(text) }
-    guard let groups = parseGroups(text) else { throw .ipv6(text) }
-    var high: UInt64 = 0
-    var low: UInt64 = 0
-    for i in 0..<4 {
-      high = high << 16 | UInt64(groups[i])
-      low = low << 16 | UInt64(groups[i + 4])
-    }
-    if high == 0, low >> 32 == 0xffff { return .ipv4(UInt32(truncatingIfNeeded: low)) }
-    return .ipv6(high: high, low: low)
+    guard let value = number(text, family: AF_INET6, size: 16) else { throw .ipv6(text) }
+    if value >> 32 == 0xffff { return .ipv4(UInt32(truncatingIfNeeded: value)) }
+    return .ipv6(high: UInt64(value >> 64), low: UInt64(truncatingIfNeeded: value))
   }
 
-  /// Returns the eight 16-bit groups, with `::` filled in.
-  private static func parseGroups(_ text: String) -> [UInt16]? {
-    let halves = split(text, onFirst: "::")
-    guard var head = groups(halves.0, mayEndInIPv4: halves.1 == nil) else { return nil }
-    guard let rest = halves.1 else { return head.count == 8 ? head : nil }
-    guard let tail = groups(rest, mayEndInIPv4: true), head.count + tail.count <= 7 else {
-      return nil
-    }
-    head += Array(repeating: 0, count: 8 - head.count - tail.count)
-    return head + tail
+  private static func number(_ text: String, family: Int32, size: Int) -> UInt128? {
+    var bytes = [UInt8](repeating: 0, count: size)
+    // C would take a zero byte for the end of the text.
+    guard !text.utf8.contains(0), inet_pton(family, text, &bytes) == 1 else { return nil }
+    return bytes.reduce(0) { $0 << 8 | UInt128($1) }
   }
 
-  private static func groups(_ text: Substring, mayEndInIPv4: Bool) -> [UInt16]? {
-    if text.isEmpty { return [] }
-    var out: [UInt16] = []
-    let parts = text.split(separator: ":", omittingEmptySubsequences: false)
-    for (i, part) in parts.enumerated() {
-      if i == parts.count - 1, mayEndInIPv4, let v4 = parseIPv4(part) {
-        out += [UInt16(v4 >> 16), UInt16(v4 & 0xffff)]
-      } else {
-        guard (1...4).contains(part.utf8.count), part.utf8.allSatisfy(isHexDigit),
-          let group = UInt16(part, radix: 16)
-        else { return nil }
-        out.append(group)
-      }
-    }
-    return out
-  }
-
-  /// Formats an address by RFC 5952 §4: lower case, no leading zeros, and `::` for the first of the
-  /// longest runs of two or more zero groups.
   private static func printIPv6(high: UInt64, low: UInt64) -> String {
-    let groups = [high, low].flatMap { word in [48, 32, 16, 0].map { word >> UInt64($0) & 0xffff } }
-    var best = 0..<0
-    var start = 0
-    while start < 8 {
-      var end = start
-      while end < 8, groups[end] == 0 { end += 1 }
-      if end - start > max(best.count, 1) { best = start..<end }
-      start = max(end, start + 1)
+    let bytes = [high, low].flatMap { word in
+      (0..<8).reversed().map { UInt8(truncatingIfNeeded: word >> (8 * $0)) }
     }
-    func join(_ range: Range<Int>) -> String {
-      groups[range].map { String($0, radix: 16) }.joined(separator: ":")
-    }
-    if best.isEmpty { return join(0..<8) }
-    return join(0..<best.lowerBound) + "::" + join(best.upperBound..<8)
+    var buffer = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
+    let result = inet_ntop(AF_INET6, bytes, &buffer, socklen_t(INET6_ADDRSTRLEN))
+    precondition(result != nil, "every IPv6 address fits into INET6_ADDRSTRLEN bytes")
+    let text = String(decoding: buffer.prefix { $0 != 0 }.map { UInt8($0) }, as: UTF8.self)
+    guard text.contains("."), let colon = text.lastIndex(of: ":") else { return text }
+    // glibc prints `::102:304` as `::1.2.3.4`. Logs have the first form, and their hashes cover it.
+    let groups = [low >> 16 & 0xffff, low & 0xffff].map { String($0, radix: 16) }
+    return String(text[...colon]) + groups.joined(separator: ":")
   }
 }
 
@@ -259,10 +220,10 @@ package struct Address: Hashable, Comparable, Sendable, CustomStringConvertible 
 
   private static func parsePort(_ text: Substring) throws(Invalid) -> UInt16 {
     guard !text.isEmpty, text.utf8.allSatisfy(isDigit) else { throw .portNotANumber(String(text)) }
-    guard let value = decimal(text, max: 65535), value > 0 else {
+    guard let value = UInt16(text), text.first != "0" else {
       throw .portOutOfRange(String(text))
     }
-    return UInt16(value)
+    return value
   }
 }
 
@@ -270,36 +231,8 @@ private func isDigit(_ byte: UInt8) -> Bool {
   (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
 }
 
-private func isHexDigit(_ byte: UInt8) -> Bool {
-  isDigit(byte) || (UInt8(ascii: "a")...UInt8(ascii: "f")).contains(byte)
-    || (UInt8(ascii: "A")...UInt8(ascii: "F")).contains(byte)
-}
-
 private func lowercase(_ byte: UInt8) -> UInt8 {
   (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(byte) ? byte + 32 : byte
-}
-
-/// Parses a decimal number without leading zeros, up to `max`.
-private func decimal(_ text: some StringProtocol, max: Int) -> Int? {
-  guard !text.isEmpty, text.utf8.allSatisfy(isDigit), text.utf8.count <= 5,
-    text.utf8.count == 1 || text.utf8.first != UInt8(ascii: "0"),
-    let value = Int(text), value <= max
-  else { return nil }
-  return value
-}
-
-/// Returns the text before and after the first `mark`; the second part is nil without one.
-private func split(_ text: String, onFirst mark: String) -> (Substring, Substring?) {
-  let bytes = Array(text.utf8)
-  let wanted = Array(mark.utf8)
-  guard bytes.count >= wanted.count else { return (text[...], nil) }
-  for i in 0...(bytes.count - wanted.count)
-  where bytes[i..<(i + wanted.count)].elementsEqual(wanted) {
-    let start = text.utf8.index(text.startIndex, offsetBy: i)
-    let end = text.utf8.index(start, offsetBy: wanted.count)
-    return (text[..<start], text[end...])
-  }
-  return (text[...], nil)
 }
 
 extension Host {

@@ -1,48 +1,45 @@
-// Formats times as in RFC 3339, in UTC. The date is that of the proleptic Gregorian calendar,
-// computed without a C library (Hinnant, "chrono-compatible low-level date algorithms").
+// Prints and parses times as in RFC 3339. Foundation has the calendar, but gets only whole seconds:
+// its `Date` is a `Double`, and prints half of all milliseconds one too low.
+
+import FoundationEssentials
 
 extension Timestamp {
-  /// The time in whole seconds, rounded down, as in `2026-10-24T03:12:00Z`.
-  package var rfc3339: String { dateAndTime + "Z" }
+  /// The time in UTC and whole seconds, rounded down, as in `2026-10-24T03:12:00Z`.
+  package var rfc3339: String {
+    let wholeSeconds = milliseconds % 1000 < 0 ? seconds - 1 : seconds
+    return Date(timeIntervalSince1970: Double(wholeSeconds)).formatted(.iso8601)
+  }
 
   /// The time in milliseconds, as in `2026-10-24T03:12:00.250Z`.
   package var rfc3339Milliseconds: String {
-    dateAndTime + "." + padded(floorModulo(milliseconds, 1000), 3) + "Z"
+    "\(rfc3339.dropLast()).\(String(milliseconds % 1000 + 2000).suffix(3))Z"
   }
 
-  private var dateAndTime: String {
-    let seconds = floorDivide(milliseconds, 1000)
-    let days = floorDivide(seconds, 86_400)
-    let clock = floorModulo(seconds, 86_400)
-    let (year, month, day) = civil(fromDays: days)
-    let date =
-      (year < 0 ? "-" : "") + padded(abs(year), 4) + "-" + padded(month, 2) + "-"
-      + padded(day, 2)
-    return date + "T" + padded(clock / 3600, 2) + ":" + padded(clock / 60 % 60, 2) + ":"
-      + padded(clock % 60, 2)
+  /// Parses RFC 3339: `2026-10-24T03:12:00Z` or with an offset like `+02:00`, with or without
+  /// seconds and a fraction, `T` or a space between. Returns nil for anything else, such as a time
+  /// without a time zone.
+  package init?(rfc3339 text: some StringProtocol) {
+    let upper = String(text.uppercased().map { $0 == " " ? "T" : $0 })
+    let zoned = upper.hasSuffix("Z") ? String(upper.dropLast()) + "+00:00" : upper
+    let zone = zoned.suffix(6)
+    let parts = zoned.dropLast(6).split(
+      separator: ".", maxSplits: 1, omittingEmptySubsequences: false)
+    let lacksSeconds = parts.count == 1 && parts[0].count == "2026-10-24T03:12".count
+    let fraction = parts.count == 2 ? parts[1] : "0"
+    guard let local = Self.exactly("\(parts[0])\(lacksSeconds ? ":00" : "")Z"),
+      let offset = Self.exactly("1970-01-01T\(zone.dropFirst()):00Z"),
+      zone.hasPrefix("+") || zone.hasPrefix("-"),
+      (1...9).contains(fraction.count), fraction.allSatisfy({ $0.isASCII && $0.isNumber }),
+      let thousandths = Int64("\(fraction)00".prefix(3))
+    else { return nil }
+    let east = zone.hasPrefix("+") ? offset.milliseconds : -offset.milliseconds
+    self.init(milliseconds: local.milliseconds + thousandths - east)
   }
-}
 
-/// Returns the year, month and day for a number of days since 1970-01-01.
-private func civil(fromDays days: Int64) -> (Int64, Int64, Int64) {
-  let shifted = days + 719_468
-  let era = floorDivide(shifted, 146_097)
-  let dayOfEra = shifted - era * 146_097
-  let yearOfEra = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-  let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-  let monthFromMarch = (5 * dayOfYear + 2) / 153
-  let month = monthFromMarch < 10 ? monthFromMarch + 3 : monthFromMarch - 9
-  let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-  return (year, month, dayOfYear - (153 * monthFromMarch + 2) / 5 + 1)
-}
-
-private func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
-  a >= 0 ? a / b : (a + 1) / b - 1
-}
-
-private func floorModulo(_ a: Int64, _ b: Int64) -> Int64 { a - floorDivide(a, b) * b }
-
-private func padded(_ value: Int64, _ width: Int) -> String {
-  let text = String(value)
-  return String(repeating: "0", count: max(0, width - text.utf8.count)) + text
+  /// Returns the time that prints as this text. Foundation alone would also take 30 February.
+  private static func exactly(_ text: String) -> Timestamp? {
+    guard let date = try? Date.ISO8601FormatStyle().parse(text) else { return nil }
+    let time = Timestamp(seconds: Int64(date.timeIntervalSince1970))
+    return time.rfc3339 == text ? time : nil
+  }
 }

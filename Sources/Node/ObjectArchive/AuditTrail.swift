@@ -1,5 +1,4 @@
 package import Basics
-import EventHistory
 import Glibc
 import Membership
 import Platform

@@ -123,6 +123,36 @@ import Testing
   func times(milliseconds: Int64, text: String) {
     #expect(Timestamp(milliseconds: milliseconds).rfc3339Milliseconds == text)
     #expect(Timestamp(milliseconds: milliseconds).rfc3339 == text.prefix(19) + "Z")
+    #expect(Timestamp(rfc3339: text) == Timestamp(milliseconds: milliseconds))
+  }
+
+  @Test("Every millisecond of a second is read as it was printed")
+  func everyMillisecond() {
+    let times = (0..<1000).map { Timestamp(milliseconds: 1_792_811_520_000 + $0) }
+    #expect(times.allSatisfy { Timestamp(rfc3339: $0.rfc3339Milliseconds) == $0 })
+  }
+
+  @Test("A time is read with its offset, and one that does not exist is refused")
+  func parsedTimes() {
+    let same = [
+      "2026-10-24 03:12z", "2026-10-24t05:12:00+02:00", "2026-10-24T00:42:00.000999999-02:30",
+    ]
+    for text in same { #expect(Timestamp(rfc3339: text)?.seconds == 1_792_811_520, "\(text)") }
+    let wrong = [
+      "", "Z", "2026-02-30T03:12:00Z", "2026-10-24T24:00:00Z", "2026-10-24T03:12:60Z",
+      "2026-1-4T3:2:0Z", "2026-10-24T03:12:00", "2026-10-24T03:12:00Zjunk", "2026-10-24T03:12.5Z",
+      "2026-10-24T03:12:00.Z", "2026-10-24T03:12:00+24:00", "2026-10-24T03:12:00 02:00",
+      "99999999999999999999-10-24T03:12:00Z",
+    ]
+    for text in wrong { #expect(Timestamp(rfc3339: text) == nil, "\(text)") }
+  }
+
+  @Test(
+    "An IPv6 address prints in hex digits only, as logs have it",
+    arguments: [("::1.2.3.4", "::102:304"), ("::1:0", "::1:0"), ("::0.0.0.2", "::2")])
+  func hexOnly(typed: String, printed: String) throws {
+    #expect(try Host(parsing: typed).description == printed)
+    #expect(throws: Host.Invalid.self) { try Host(parsing: typed + "\0:1") }
   }
 
   @Test("The earliest and latest times print too")

@@ -21,8 +21,9 @@ enum Architecture {
 
   static let allowedImports: [String: Set<String>] = Dictionary(
     uniqueKeysWithValues: targets.map { target in
-      // Schema needs Foundation only for `Data`, which generated code uses.
-      let isPure = pureLayers.contains(target.layer) && target.name != "Schema"
+      // Basics takes the calendar and the text of IP addresses from the system. Schema needs
+      // Foundation only for `Data`, which generated code uses.
+      let isPure = pureLayers.contains(target.layer) && !["Basics", "Schema"].contains(target.name)
       let system = isPure ? [] : ["Dispatch", "Foundation", "FoundationEssentials", "Glibc"]
       return (target.name, target.uses.union(system + ["Synchronization"]))
     })

@@ -1,5 +1,4 @@
 import Basics
-import EventHistory
 import FoundationEssentials
 import Membership
 import Platform

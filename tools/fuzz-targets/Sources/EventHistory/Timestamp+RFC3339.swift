@@ -1,1 +1,0 @@
-../../../../Sources/Storage/EventHistory/Timestamp+RFC3339.swift
