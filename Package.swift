@@ -580,7 +580,7 @@ let laws: [Target] = [
     "Tests/Storage/EventHistoryTests",
     [
       "Basics", "EventHistory", "EventLog", "Membership", "PlainText", "Projections", "Raft",
-      "Schema", "TestSupport", "Crypto",
+      "Schema", "TestSupport", "YAML", "Crypto",
     ]),
   tests("Tests/Storage/PeerDataTests", ["EventLog", "Raft"]),
   tests("Tests/Storage/StoreTests", ["Datastore", "DatastoreStorage", "Raft", "TestSupport"]),

@@ -1,4 +1,4 @@
-// Prints a value as JSON or YAML. Strings are quoted as in JSON, which YAML accepts.
+// Prints a value as JSON, with the fields in their order.
 
 extension JSONValue {
   /// JSON indented by two spaces, with a final newline.
@@ -35,13 +35,6 @@ extension JSONValue {
     }
   }
 
-  /// YAML in block style.
-  package var yaml: String {
-    var text = ""
-    writeYAML(to: &text, depth: 0)
-    return text
-  }
-
   private func writeJSON(to text: inout String, depth: Int) {
     func items(_ count: Int, _ ends: (String, String), _ write: (Int) -> Void) {
       guard count > 0 else {
@@ -65,42 +58,6 @@ extension JSONValue {
     case .array(let values):
       items(values.count, ("[", "]")) { values[$0].writeJSON(to: &text, depth: depth + 1) }
     default: text += scalar
-    }
-  }
-
-  private func writeYAML(to text: inout String, depth: Int) {
-    let indent = String(repeating: "  ", count: depth)
-    switch self {
-    case .object(let fields):
-      for (name, value) in fields {
-        text += indent + name + ":"
-        value.writeYAMLValue(to: &text, depth: depth)
-      }
-    case .array(let values):
-      for value in values {
-        var item = ""
-        value.writeYAML(to: &item, depth: depth + 1)
-        text += indent + "- " + (value.isScalar ? item : String(item.dropFirst(2 * (depth + 1))))
-      }
-    default: text += scalar + "\n"
-    }
-  }
-
-  private func writeYAMLValue(to text: inout String, depth: Int) {
-    switch self {
-    case .object(let fields) where fields.isEmpty: text += " {}\n"
-    case .array(let values) where values.isEmpty: text += " []\n"
-    case .object, .array:
-      text += "\n"
-      writeYAML(to: &text, depth: depth + 1)
-    default: text += " " + scalar + "\n"
-    }
-  }
-
-  private var isScalar: Bool {
-    switch self {
-    case .object, .array: false
-    default: true
     }
   }
 

@@ -111,16 +111,28 @@ extension JSONValue: Codable {
   }
 
   package func encode(to encoder: any Encoder) throws {
-    var value = encoder.singleValueContainer()
     switch self {
-    case .null: try value.encodeNil()
-    case .bool(let bool): try value.encode(bool)
-    case .number(let number): try value.encode(number)
-    case .fraction(let number): try value.encode(number)
-    case .string(let string): try value.encode(string)
-    case .array(let elements): try value.encode(elements)
-    case .object: try value.encode(fields)
+    case .null:
+      var value = encoder.singleValueContainer()
+      try value.encodeNil()
+    case .bool(let bool): try bool.encode(to: encoder)
+    case .number(let number): try number.encode(to: encoder)
+    case .fraction(let number): try number.encode(to: encoder)
+    case .string(let string): try string.encode(to: encoder)
+    case .array(let elements): try elements.encode(to: encoder)
+    case .object(let fields):
+      // A dictionary would lose their order.
+      var object = encoder.container(keyedBy: FieldName.self)
+      for (name, value) in fields { try object.encode(value, forKey: FieldName(stringValue: name)) }
     }
+  }
+
+  private struct FieldName: CodingKey {
+    let stringValue: String
+    var intValue: Int? { nil }
+
+    init(stringValue: String) { self.stringValue = stringValue }
+    init?(intValue: Int) { nil }
   }
 }
 

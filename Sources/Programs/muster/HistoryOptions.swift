@@ -1,5 +1,6 @@
 // Options shared by the commands that read history: which history, and how to print the result.
 
+import AgentAPI
 import ArgumentParser
 import EventHistory
 import Membership
@@ -68,7 +69,10 @@ struct OutputOptions: ParsableArguments {
     switch format {
     case .pretty: Terminal.out(Terminal.screen.fitted(text()))
     case .json: Terminal.out(document().json)
-    case .yaml: Terminal.out(document().yaml)
+    case .yaml:
+      do { Terminal.out(try document().rendered(yaml: true)) } catch {
+        Terminal.exit(with: error, warns: false)
+      }
     }
   }
 }

@@ -78,7 +78,12 @@ package struct EventDetails: Sendable {
     field("command", envelope.command.description)
     field("hash", line.hash)
     text += "data\n"
-    text += envelope.event.document.yaml.split(separator: "\n").map { "  \($0)\n" }.joined()
+    if case .object(let fields) = envelope.event.document {
+      for (name, value) in fields {
+        let items = value.elements.map { "    - " + $0.line }.joined()
+        text += items.isEmpty ? "  \(name): \(value.line)" : "  \(name):\n\(items)"
+      }
+    }
     func links(_ title: String, _ links: [(line: EventLine, words: String)]) {
       guard !links.isEmpty else { return }
       text += title + "\n"

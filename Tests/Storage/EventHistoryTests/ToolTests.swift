@@ -10,6 +10,7 @@ import Projections
 import Raft
 import Schema
 import Testing
+import YAML
 
 @Suite struct ToolTests {
   @Test(
@@ -73,7 +74,7 @@ import Testing
     ]
     for (name, document) in documents {
       try GoldenFile.expect(document.json, is: "scenarios/history/\(name).json")
-      try GoldenFile.expect(document.yaml, is: "scenarios/history/\(name).yaml")
+      try GoldenFile.expect(YAMLEncoder().encode(document), is: "scenarios/history/\(name).yaml")
       let parsed = try JSONSerialization.jsonObject(with: Data(document.json.utf8))
       #expect((parsed as? [String: Any])?["schemaVersion"] as? Int == 1)
       #expect(try JSONSerialization.jsonObject(with: Data(document.line.utf8)) is [String: Any])
