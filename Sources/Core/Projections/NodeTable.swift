@@ -170,17 +170,14 @@ package struct NodeTable: Hashable, Sendable {
 
   /// Returns the columns `NAME STATUS ROLES AGE VERSION`; `wide` adds datastore role, address,
   /// failure domain and last contact.
-  /// - Parameter showsMaintenance: whether the status mentions maintenance. Digests of views omit
-  ///   it.
-  package func table(wide: Bool = false, showsMaintenance: Bool = true) -> TextTable {
+  package func table(wide: Bool = false) -> TextTable {
     let more = ["DATASTORE", "ADDRESS", "FAILURE-DOMAIN", "LAST-CONTACT"]
     return TextTable(
       header: ["NAME", "STATUS", "ROLES", "AGE", "VERSION"] + (wide ? more : []),
       rows: rows.map { row in
         let first = [
           row.name,
-          row.status.rawValue
-            + (showsMaintenance && row.state == .maintenance ? ",Maintenance" : ""),
+          row.status.rawValue + (row.state == .maintenance ? ",Maintenance" : ""),
           row.roles, Age(row.age).description,
           row.version,
         ]

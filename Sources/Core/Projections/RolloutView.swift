@@ -25,11 +25,7 @@ package struct RolloutView: Sendable {
   /// Returns whether a step is left out. Its node, if it returns, gets the settings by itself.
   package func skips(_ step: RolloutStep) -> Bool {
     guard let member = cluster.node(step.node), member.isActive else { return true }
-    // Nodes of all releases compare digests of the text about a replayed state.
-    let mayLeaveOut =
-      health == nil
-      ? rollout.plan.earlierReleasesLeaveOut(member) : rollout.plan.mayLeaveOut(member)
-    let mayBeDown = rollout.isReverting || mayLeaveOut
+    let mayBeDown = rollout.isReverting || rollout.plan.mayLeaveOut(member)
     return mayBeDown && !isInContact(member) && health?.unobserved.contains(member.id) != true
   }
 

@@ -77,10 +77,8 @@ extension StatusReport {
     }
   }
 
-  /// The releases that the members run, the oldest first. A replayed state names none, because
-  /// nodes with different versions of muster compare digests of its text.
+  /// The releases that the members run, the oldest first.
   private var releases: [KubernetesRelease] {
-    guard basis != .replayed else { return [] }
     let releases = Set(nodes.rows.filter { $0.state != .left }.compactMap(\.kubernetes))
     return releases.sorted { ($0.minor, $0.patch) < ($1.minor, $1.patch) }
   }

@@ -30,18 +30,16 @@ package struct TokenList: Hashable, Sendable {
     }
   }
 
-  /// Returns the columns `ID`, `ROLES`, `USES LEFT`, `EXPIRES`, `STATE` and `ADMITTED`.
-  /// - Parameter showsIssuer: whether to add the column `ISSUER`. Digests of views omit it.
-  package func table(showsIssuer: Bool = true) -> TextTable {
+  /// Returns the columns `ID`, `ROLES`, `USES LEFT`, `EXPIRES`, `STATE`, `ADMITTED` and `ISSUER`.
+  package func table() -> TextTable {
     TextTable(
-      header: ["ID", "ROLES", "USES LEFT", "EXPIRES", "STATE", "ADMITTED"]
-        + (showsIssuer ? ["ISSUER"] : []),
+      header: ["ID", "ROLES", "USES LEFT", "EXPIRES", "STATE", "ADMITTED", "ISSUER"],
       rows: rows.map { row in
         [
           row.id.description, row.roles.map(\.name).joined(separator: ","),
           row.usesLeft.map(String.init) ?? "any", row.expires?.rfc3339 ?? "never", row.state.name,
-          row.admitted.isEmpty ? "<none>" : row.admitted.joined(separator: ","),
-        ] + (showsIssuer ? [row.issuer] : [])
+          row.admitted.isEmpty ? "<none>" : row.admitted.joined(separator: ","), row.issuer,
+        ]
       })
   }
 }

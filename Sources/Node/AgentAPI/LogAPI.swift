@@ -19,28 +19,21 @@ package struct LogPosition: Codable, Sendable {
 
 /// The answer to `GET /v1/log/digests`.
 package struct DigestsAnswer: Codable, Sendable {
-  package struct ViewDigest: Codable, Sendable {
-    package var name: String
-    package var digest: String
-  }
   package var index: UInt64
-  package var entries: [ViewDigest]
-  /// The version of the program that made the digests. Other versions may word the views
-  /// differently.
+  package var entries: [StateDigests.Entry]
+  /// The version of the program that made the digests. Other versions may pack the same state
+  /// into other bytes.
   package var version: String?
   /// Whether the digests can be compared with those of this program.
   package var isComparable: Bool { version == Version.program }
 
-  package init(_ digests: ProjectionDigests) {
+  package init(_ digests: StateDigests) {
     index = digests.index
     version = Version.program
-    entries = digests.entries.map { ViewDigest(name: $0.name, digest: $0.digest) }
+    entries = digests.entries
   }
 
-  package var digests: ProjectionDigests {
-    ProjectionDigests(
-      index: index, entries: entries.map { .init(name: $0.name, digest: $0.digest) })
-  }
+  package var digests: StateDigests { StateDigests(index: index, entries: entries) }
 }
 
 /// The answer to `GET /v1/log/replica`: one node's history at an index.
@@ -49,7 +42,7 @@ package struct ReplicaAnswer: Codable, Sendable {
   package var applied: UInt64
   /// The chain hash at the requested index; nil if the node has not applied it.
   package var hash: String?
-  /// The digests of the views at `applied`.
+  /// The digests of the state at `applied`.
   package var digests: DigestsAnswer
   package var version: String?
   /// Milliseconds since 1970.
@@ -140,13 +133,13 @@ package struct ReplicasAnswer: Codable, Sendable {
       replicas: replicas.map { replica in
         .init(
           name: replica.name, last: replica.answer?.applied, hash: replica.answer?.hash,
-          views: obstacle == nil ? replica.answer?.digests.digests.entries : nil,
+          digests: obstacle == nil ? replica.answer?.digests.entries : nil,
           problem: replica.problem, verified: replica.answer?.verified,
           damage: replica.answer?.damage)
       }, obstacle: obstacle)
   }
 
-  /// Whether all views were reported at the index of the comparison.
+  /// Whether all digests were reported at the index of the comparison.
   package var isAtOneIndex: Bool {
     replicas.compactMap(\.answer).allSatisfy { $0.digests.index == index }
   }

@@ -11,7 +11,7 @@ struct Replay: AsyncParsableCommand {
     abstract: "Rebuild the state from the log and compare it with the agent's.",
     discussion: """
       Recomputes every hash, and decodes and applies every event. The result is compared with a \
-      running agent's views at the same index, and with the states that the log stores.
+      running agent's state at the same index, and with the states that the log stores.
 
       Examples:
 
@@ -42,7 +42,7 @@ struct Replay: AsyncParsableCommand {
     if let difference = rebuilt.difference {
       text += "DIFFERENT: \(difference)\n"
     } else if live != nil {
-      text += "identical with the agent's views at index \(rebuilt.last)\n"
+      text += "identical with the agent's state at index \(rebuilt.last)\n"
     } else {
       text += "no agent of this version to compare with\n"
     }
@@ -56,7 +56,7 @@ struct Replay: AsyncParsableCommand {
       let live = try await origin.agent.client.call(API.digests, timeout: .seconds(10))
       return live.isComparable ? live : nil
     } catch {
-      Terminal.note("warning: the agent's views are not compared: \(error)")
+      Terminal.note("warning: the agent's state is not compared: \(error)")
       return nil
     }
   }

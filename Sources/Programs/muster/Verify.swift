@@ -51,15 +51,15 @@ struct Verify: AsyncParsableCommand {
       do {
         live = try await origin.agent.client.call(API.digests, timeout: .seconds(10))
       } catch {
-        examination.add(notCompared("views", error))
+        examination.add(notCompared("agent", error))
       }
-      if let live { examination.add(try compareViews(reader, live, examination.state)) }
+      if let live { examination.add(try compareState(reader, live, examination.state)) }
     }
     if cluster {
       let answer = try await origin.agent.client.call(
         API.replicas.with(.verify, true), timeout: .seconds(140))
       examination.add(answer.comparison.historyCheck)
-      if let check = answer.comparison.viewsCheck { examination.add(check) }
+      if let check = answer.comparison.statesCheck { examination.add(check) }
       if let check = answer.comparison.chainsCheck { examination.add(check) }
       do {
         let datastore = try await origin.agent.client.call(API.datastore)
@@ -100,15 +100,15 @@ struct Verify: AsyncParsableCommand {
         .joined(separator: "; "))
   }
 
-  /// Compares the agent's views with the events.
+  /// Compares the agent's state with the events.
   /// - Parameter folded: the state computed from the first event on; a stored state may be as wrong
   ///   as the agent's.
-  private func compareViews(
+  private func compareState(
     _ reader: HistoryReader, _ live: DigestsAnswer, _ folded: Cluster?
   ) throws -> Check {
     guard live.isComparable else {
       return Check(
-        name: "views", isGood: nil,
+        name: "agent", isGood: nil,
         words: "not compared: the agent is of another version; restart it, or use its program")
     }
     let history = reader.refreshed(applied: max(reader.history.head, live.index))
@@ -119,11 +119,11 @@ struct Verify: AsyncParsableCommand {
     } else {
       state = try history.state(at: live.index)
     }
-    let names = ProjectionDigests(state).differences(from: live.digests)
+    let names = StateDigests(state).differences(from: live.digests)
     return Check(
-      name: "views", isGood: names.isEmpty,
+      name: "agent", isGood: names.isEmpty,
       words: names.isEmpty
-        ? "the agent's views at index \(live.index) are what its events make"
-        : "the agent's views at index \(live.index) differ: \(names.joined(separator: ", "))")
+        ? "the agent's state at index \(live.index) is what its events make"
+        : "the agent's state at index \(live.index) differs: \(names.joined(separator: ", "))")
   }
 }

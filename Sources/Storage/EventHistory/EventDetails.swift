@@ -56,7 +56,7 @@ package struct EventDetails: Sendable {
 
   private static func views(_ before: Cluster, _ after: Cluster) -> [ViewChange] {
     let now = after.lastTime
-    return zip(ProjectionDigests.texts(before, now: now), ProjectionDigests.texts(after, now: now))
+    return zip(ReplayedViews.texts(before, now: now), ReplayedViews.texts(after, now: now))
       .compactMap { old, new in
         // The changed facts are listed on their own.
         old.text == new.text || old.name == "facts"

@@ -1,5 +1,5 @@
 // Folds a history again from its first event. The result is compared with the states that the log
-// stores and with the views of the running node. Sources verify every hash as they read. The fold
+// stores and with the state of the running node. Sources verify every hash as they read. The fold
 // is the one that nodes use, since a second, faster one might differ.
 
 import Basics
@@ -14,7 +14,7 @@ package struct Rebuild: Sendable {
   package var first: UInt64
   package var last: UInt64
   package var state: Cluster
-  package var digests: ProjectionDigests
+  package var digests: StateDigests
   /// The chain hash at `last`.
   package var hash: String
   /// The number of stored states that were compared.
@@ -73,7 +73,7 @@ package struct Rebuild: Sendable {
     self.difference = difference
     storedStates = compared
     unreadableStates = unreadable
-    digests = ProjectionDigests(state)
+    digests = StateDigests(state)
     self.state = state
   }
 
@@ -94,13 +94,13 @@ package struct Rebuild: Sendable {
         + " cannot be read (damaged, or of another version), which only costs time"
   }
 
-  /// Compares the result with the views of a running node at the same index.
-  package mutating func compare(with live: ProjectionDigests) {
+  /// Compares the result with the state of a running node at the same index.
+  package mutating func compare(with live: StateDigests) {
     guard difference == nil, live.index == digests.index else { return }
     let names = digests.differences(from: live)
     guard !names.isEmpty else { return }
     difference =
-      "the agent's views at index \(live.index) are not what its events make: "
+      "the agent's state at index \(live.index) is not what its events make: "
       + names.joined(separator: ", ")
   }
 

@@ -1,4 +1,4 @@
-// Compares replicas: whether they have the same history and the same views, or which one differs.
+// Compares replicas: whether they have the same history and the same state, or which one differs.
 
 /// What several replicas report about their history at one index that all of them hold.
 package struct ReplicaComparison: Sendable {
@@ -7,8 +7,8 @@ package struct ReplicaComparison: Sendable {
     package var name: String
     package var last: UInt64?
     package var hash: String?
-    /// The digests of its views at that index; nil if views are not compared.
-    package var views: [ProjectionDigests.Entry]?
+    /// The digests of its state at that index; nil if states are not compared.
+    package var digests: [StateDigests.Entry]?
     package var problem: String?
     /// The index up to which it recomputed every hash; nil if it did not.
     package var verified: UInt64?
@@ -16,13 +16,13 @@ package struct ReplicaComparison: Sendable {
     package var damage: String?
     package init(
       name: String, last: UInt64? = nil, hash: String? = nil,
-      views: [ProjectionDigests.Entry]? = nil, problem: String? = nil, verified: UInt64? = nil,
+      digests: [StateDigests.Entry]? = nil, problem: String? = nil, verified: UInt64? = nil,
       damage: String? = nil
     ) {
       self.name = name
       self.last = last
       self.hash = hash
-      self.views = views
+      self.digests = digests
       self.problem = problem
       self.verified = verified
       self.damage = damage
@@ -31,7 +31,7 @@ package struct ReplicaComparison: Sendable {
   /// The lowest of the replicas' last indexes.
   package var index: UInt64
   package var replicas: [ComparedReplica]
-  /// Why views are not compared; nil if they are.
+  /// Why states are not compared; nil if they are.
   package var obstacle: String?
 
   package init(index: UInt64, replicas: [ComparedReplica], obstacle: String? = nil) {
@@ -40,11 +40,11 @@ package struct ReplicaComparison: Sendable {
     self.obstacle = obstacle
   }
 
-  /// The replicas that differ from the majority in their history, or else in their views; empty if
+  /// The replicas that differ from the majority in their history, or else in their state; empty if
   /// all agree. Without a majority, all are listed.
   package var outliers: [String] {
     let byHash = Self.outliers(groups { $0.hash })
-    return byHash.isEmpty ? Self.outliers(groups { $0.views.map { "\($0)" } }) : byHash
+    return byHash.isEmpty ? Self.outliers(groups { $0.digests.map { "\($0)" } }) : byHash
   }
 
   /// Returns groups of replicas with equal values, the largest group first.
@@ -110,28 +110,28 @@ package struct ReplicaComparison: Sendable {
       words: words + silent.map { "; " + $0 }.joined())
   }
 
-  /// Whether the replicas have the same views. If these differ although the history is the same, a
+  /// Whether the replicas have the same state. If it differs although the history is the same, a
   /// program is wrong, not a log. Nil if the histories differ or fewer than two replicas answered.
-  package var viewsCheck: HistoryVerification.CheckResult? {
-    let compared = replicas.filter { $0.views != nil }
+  package var statesCheck: HistoryVerification.CheckResult? {
+    let compared = replicas.filter { $0.digests != nil }
     guard groups({ $0.hash }).count == 1, replicas.count(where: { $0.hash != nil }) > 1 else {
       return nil
     }
     if let obstacle {
       return HistoryVerification.CheckResult(
-        name: "their views", isGood: nil, words: "not compared: \(obstacle)")
+        name: "their states", isGood: nil, words: "not compared: \(obstacle)")
     }
-    guard let difference = Self.difference(groups { $0.views.map { "\($0)" } }) else {
+    guard let difference = Self.difference(groups { $0.digests.map { "\($0)" } }) else {
       return HistoryVerification.CheckResult(
-        name: "their views", isGood: true,
+        name: "their states", isGood: true,
         words: "the same: " + compared.map(\.name).joined(separator: " "))
     }
-    let names = compared.first?.views?.map(\.name).filter { name in
-      Set(compared.map { $0.views?.first { $0.name == name }?.digest }).count > 1
+    let names = compared.first?.digests?.map(\.name).filter { name in
+      Set(compared.map { $0.digests?.first { $0.name == name }?.digest }).count > 1
     }
     return HistoryVerification.CheckResult(
-      name: "their views", isGood: false,
+      name: "their states", isGood: false,
       words: "\(difference) in \((names ?? []).joined(separator: " ")), although their events are "
-        + "the same, which is a bug; muster replay on each says whose views do not match its log")
+        + "the same, which is a bug; muster replay on each says whose state does not match its log")
   }
 }

@@ -121,7 +121,7 @@ package struct SupportBundle: Sendable {
     let recorded =
       "as recorded at index \(state.lastIndex) (\(state.lastTime.rfc3339)): what was not recorded, "
       + "like a short loss of contact, is missing\n\n"
-    for view in ProjectionDigests.texts(state, now: state.lastTime) {
+    for view in ReplayedViews.texts(state, now: state.lastTime) {
       let isData = view.name.contains(".")
       add(
         isData ? view.name : view.name + ".txt", "\(view.name) as recorded through the last event",

@@ -70,14 +70,15 @@ import Testing
     #expect(status.next == "on n4: muster start" && status.nodes.rows[3].state == .notReady)
   }
 
-  @Test("The text about a replayed rollout stays that of release 0.6.0, whose digests are compared")
+  @Test("A replayed rollout leaves out a silent node, as the leader does")
   func replayedRollout() {
     var members = cluster.nodes
     members[1].suspectedSince = now
     let state = Cluster(id: cluster.id, incarnation: 1, formed: now, nodes: members)
     var rollout = Rollout(RolloutPlan(changing: [Setting("network-policy", "on")]), at: 1)
-    rollout.position.step = RolloutStep(members[1], .kubelet)
-    #expect(RolloutView(rollout, in: state, health: nil).wait == "n2 is out of contact")
+    let step = RolloutStep(members[1], .kubelet)
+    rollout.position.step = step
+    #expect(RolloutView(rollout, in: state, health: nil).skips(step))
   }
 
   @Test("A start ends after two minutes, also by a clock that is behind", arguments: [120, -3600])
@@ -106,14 +107,14 @@ import Testing
     #expect(status.next == nil)
   }
 
-  @Test("Status names the releases, except in the text of which nodes compare digests")
+  @Test("Status names the releases, also of an earlier state")
   func releases() {
     var status = reports(.known(problems: [:])).status
     #expect(status.pretty.contains("kubernetes: 3 of 3 api servers ready, release 1.34.3\n"))
     status.nodes.rows[0].kubernetes = KubernetesRelease("1.34.10")
     #expect(status.pretty.contains("ready, releases 1.34.3 and 1.34.10\n"))
     status.basis = .replayed
-    #expect(status.pretty.contains("kubernetes: 3 of 3 api servers ready\n"))
+    #expect(status.pretty.contains("ready, releases 1.34.3 and 1.34.10\n"))
   }
 
   @Test("With Ready Nodes and API servers, nothing is reported")

@@ -36,8 +36,8 @@ extension Program {
         #expect(!alive[0].contains("is running"))
         let verified = try await nodes[0].succeed("verify", "--cluster")
         #expect(verified.contains("3 of 3 replicas have one history"))
-        #expect(verified.contains("their views      the same: n1 n2 n3"))
-        #expect(try await nodes[0].succeed("replay").contains("identical with the agent's views"))
+        #expect(verified.contains("their states     the same: n1 n2 n3"))
+        #expect(try await nodes[0].succeed("replay").contains("identical with the agent's state"))
         nodes[0].kill()
         for (question, before) in zip(questions, alive) {
           #expect(try await ask(question, ["--data-dir", nodes[0].data]).out == before)

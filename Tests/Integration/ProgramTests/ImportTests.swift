@@ -55,7 +55,7 @@ extension ProgramInTrouble {
         }
         let verified = try await m2.succeed("verify", "--cluster")
         #expect(verified.contains("2 of 2 replicas have one history"))
-        #expect(try await m2.succeed("replay").contains("identical with the agent's views"))
+        #expect(try await m2.succeed("replay").contains("identical with the agent's state"))
         let why = try await m2.succeed("why", "n2")
         #expect(why.contains("left behind at index \(last.index + 1)"), "\(why)")
         #expect(why.contains("imported from cluster"), "\(why)")

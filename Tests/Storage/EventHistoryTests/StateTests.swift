@@ -23,8 +23,8 @@ import Testing
         #expect(bare == story.states[index].withoutCommands)
         let now = story.states[index].lastTime
         #expect(
-          ProjectionDigests.texts(bare, now: now).map(\.text)
-            == ProjectionDigests.texts(story.states[index], now: now).map(\.text))
+          ReplayedViews.texts(bare, now: now).map(\.text)
+            == ReplayedViews.texts(story.states[index], now: now).map(\.text))
       }
     }
   }
@@ -124,7 +124,7 @@ import Testing
     var good = try Rebuild(EventHistory(source))
     #expect(good.difference == nil && good.storedStates == 2)
     #expect(good.state == story.cluster)
-    good.compare(with: ProjectionDigests(story.cluster))
+    good.compare(with: StateDigests(story.cluster))
     #expect(good.difference == nil)
 
     var wrong = story.states[12]
@@ -146,12 +146,12 @@ import Testing
     #expect(same.isEmpty && same.contradiction == nil)
 
     var other = try Rebuild(story.history)
-    let live = ProjectionDigests(
+    let live = StateDigests(
       index: story.cluster.lastIndex,
-      entries: ProjectionDigests(story.cluster).entries.map {
-        .init(name: $0.name, digest: $0.name == "tokens" ? "0" : $0.digest)
+      entries: StateDigests(story.cluster).entries.map {
+        .init(name: $0.name, digest: $0.name == "state" ? "0" : $0.digest)
       })
     other.compare(with: live)
-    #expect(other.difference?.hasSuffix(": tokens") == true)
+    #expect(other.difference?.hasSuffix(": state") == true)
   }
 }

@@ -1,4 +1,4 @@
-// Routes for the history commands: how far the log is applied, digests of the views, and whether
+// Routes for the history commands: how far the log is applied, digests of the state, and whether
 // all replicas have the same history. The commands read the events themselves from the disk.
 
 import AgentAPI
@@ -41,12 +41,12 @@ extension Routes {
     ]
   }
 
-  /// Returns the digests of the current views.
+  /// Returns the digests of the current state.
   private func digests() async throws -> DigestsAnswer {
     let node = try agent.controlPlane("read the log")
     let cluster = await node.cluster()
     return await withTaskExecutorPreference(globalConcurrentExecutor) {
-      DigestsAnswer(ProjectionDigests(cluster))
+      DigestsAnswer(StateDigests(cluster))
     }
   }
 
@@ -82,7 +82,7 @@ extension Routes {
   /// Compares all replicas at the lowest index that each answering node has applied.
   /// - Parameters:
   ///   - verify: lets each node verify every hash of its log.
-  ///   - awaitsOneIndex: asks again until the views of all nodes are of one index.
+  ///   - awaitsOneIndex: asks again until the digests of all nodes are of one index.
   func replicas(verify: Bool = false, awaitsOneIndex: Bool = true) async throws -> ReplicasAnswer {
     let node = try agent.controlPlane("compare replicas")
     let members = node.appliedState.directory.controlPlane.sorted { $0.name < $1.name }
