@@ -21,7 +21,7 @@ FOLDER = Machine("desk").folder / "authority"
 ROOT_FILE = FOLDER / "root.crt"
 LOG = FOLDER / "pebble.log"
 SECRET = base64.b64encode(os.urandom(32)).decode()
-CREDENTIALS = f"""export RFC2136_NAMESERVER={NAME_SERVER}  # the test host
+CREDENTIALS = f"""export RFC2136_NAMESERVER='{NAME_SERVER}'  # the test host
 RFC2136_TSIG_KEY=lab
 RFC2136_TSIG_ALGORITHM=hmac-sha256.
 RFC2136_TSIG_SECRET="{SECRET}"

@@ -88,10 +88,7 @@ package struct CertificateOrderer: FeatureOperation {
       throw Failure("acme.email is not set")
     }
     if let digest = setup[\.acmeCredentials] {
-      let text = String(decoding: try await agent.settingFile(digest), as: UTF8.self)
-      for variable in try VariableFile.parse(text) {
-        lego.variables[variable.name] = variable.value
-      }
+      lego.variables.merge(try StoredVariables.read(await agent.settingFile(digest))) { $1 }
     }
     var options = ProgramOptions(limit: Self.limit, inheritsEnvironment: true)
     options.variables = lego.variables

@@ -152,8 +152,7 @@ package struct VolumeCalls: FeatureOperation {
     }
     var credentials: BucketCredentials?
     if let digest = setup[\.backupCredentials] {
-      let text = String(decoding: try await agent.settingFile(digest), as: UTF8.self)
-      credentials = try BucketCredentials(parsing: text)
+      credentials = try BucketCredentials(stored: await agent.settingFile(digest))
     }
     guard !target.isBucket || credentials != nil else {
       throw Failure("a bucket also needs backup.credentials, \(BucketCredentials.form)", .usage)

@@ -61,41 +61,41 @@ struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLite
   /// - Throws: `Failure` with file and line. It does not quote the line, which may hold a secret.
   init(parsing bytes: [UInt8], file: String) throws(Failure) {
     guard bytes.count <= Self.limit else { throw Failure("\(file) is larger than 64 KiB") }
-    let text: String
     do throws(TextError) {
-      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+      let lines = try TextFile.decodeOptions(bytes).split(
+        separator: "\n", omittingEmptySubsequences: false)
+      for (number, whole) in zip(1..., lines) {
+        let line = whole.drop(while: \.isWhitespace)
+        guard !line.isEmpty, !line.hasPrefix("#") else { continue }
+        guard let flag = try Self.flag(line, number: number) else {
+          throw TextError(line: number, "expected one flag, like --name=value")
+        }
+        flags.append(flag)
+      }
     } catch {
       throw Failure(file, error, .usage)
     }
-    for (index, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
-    {
-      let line = line.drop(while: \.isWhitespace)
-      guard !line.isEmpty, !line.hasPrefix("#") else { continue }
-      guard let flag = Self.flag(line) else {
-        throw Failure("\(file):\(index + 1): expected one flag, like --name=value")
-      }
-      flags.append(flag)
-    }
   }
 
-  private static func flag(_ line: Substring) -> Flag? {
+  private static func flag(_ line: Substring, number: Int) throws(TextError) -> Flag? {
     let name = line.drop { $0 == "-" }.prefix { $0 != "=" && !$0.isWhitespace }
-    guard line.hasPrefix("-"), !name.isEmpty, !line.contains("\0") else { return nil }
+    guard line.hasPrefix("-"), !name.isEmpty else { return nil }
     var rest = line[name.endIndex...].drop(while: \.isWhitespace)
     if rest.isEmpty || rest.hasPrefix("#") { return Flag(name: String(name)) }
     if rest.hasPrefix("=") { rest = rest.dropFirst().drop(while: \.isWhitespace) }
-    let quotes = "\"'\u{201c}\u{201d}\u{2018}\u{2019}"
-    if let quote = rest.first, quotes.contains(quote) {
+    try TextFile.requireStraightQuotes(rest, line: number)
+    if let quote = rest.first, "\"'".contains(quote) {
       rest = rest.dropFirst()
-      guard let end = rest.firstIndex(where: { quote.isASCII ? $0 == quote : quotes.contains($0) })
-      else { return nil }
+      guard let end = rest.firstIndex(of: quote) else { return nil }
       let after = rest[end...].dropFirst().drop(while: \.isWhitespace)
       guard after.isEmpty || after.hasPrefix("#") else { return nil }
       return Flag(name: String(name), value: String(rest[..<end]))
     }
-    rest = rest[..<(rest.firstRange(of: " #")?.lowerBound ?? rest.endIndex)]
+    let comments = [" #", "\t#"].compactMap { rest.firstRange(of: $0)?.lowerBound }
+    rest = rest[..<(comments.min() ?? rest.endIndex)]
     while rest.last?.isWhitespace == true { rest.removeLast() }
-    guard !rest.hasPrefix("--"), rest.firstRange(of: " --") == nil else { return nil }
+    let hasSecondFlag = rest.split(whereSeparator: \.isWhitespace).contains { $0.hasPrefix("--") }
+    guard !hasSecondFlag else { return nil }
     return Flag(name: String(name), value: String(rest))
   }
 }

@@ -30,6 +30,7 @@ enum NodeDNS {
     var blocks = ""
     var depth = 0
     var hasRoot = false
+    // Releases before 0.5.0 stored the file with its byte-order mark.
     for line in zones.trimmingPrefix("\u{feff}").split(whereSeparator: \.isNewline) {
       let code = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }
       // Otherwise a block would listen elsewhere, and never be asked.

@@ -28,7 +28,7 @@ package struct ProxyArguments: Equatable, Sendable {
   static func parse(_ bytes: [UInt8], file: String) throws(Failure) -> ProxyArguments {
     let text: String
     do throws(TextError) {
-      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+      text = try TextFile.decodeOptions(bytes)
     } catch {
       throw Failure(file, error, .usage)
     }
@@ -85,7 +85,7 @@ package struct ProxyArguments: Equatable, Sendable {
 
   /// Returns the words before a comment, without quotes, lone dashes and a line's continuation.
   private static func words(of line: Substring) -> [String] {
-    line.filter { !"\"'\u{201c}\u{201d}\u{2018}\u{2019}".contains($0) }
+    line.filter { !"\"'".contains($0) }
       .split(whereSeparator: \.isWhitespace).prefix { !$0.hasPrefix("#") }
       .filter { word in !word.allSatisfy { "-\\".contains($0) } }.map(String.init)
   }

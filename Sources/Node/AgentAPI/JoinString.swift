@@ -52,21 +52,9 @@ package struct JoinString: Sendable, Equatable {
     check = digits
   }
 
-  /// Returns the words of pasted text without what chat programs and terminals add: quotes and
-  /// emphasis, invisible characters and paste markers. Restores `--` where it became a long dash.
+  /// Returns the words of a pasted command, without its quotes and line continuations.
   private static func words(of text: String) -> [String] {
-    let bare = text.replacing("\u{1b}[200~", with: "").replacing("\u{1b}[201~", with: "")
-    let visible = bare.unicodeScalars.filter { $0.properties.generalCategory != .format }
-    return String(String.UnicodeScalarView(visible))
-      .filter { !"\"'`<>“”„‘’«»\\*()".contains($0) }
-      .split(whereSeparator: \.isWhitespace).compactMap { word in
-        // Underscores around a word are emphasis. Inside a word they may be part of a host name.
-        let start = word.drop { $0 == "_" }
-        guard let end = start.lastIndex(where: { $0 != "_" }) else { return nil }
-        let inner = start[...end]
-        let name = inner.unicodeScalars.drop { $0.properties.generalCategory == .dashPunctuation }
-        return name.startIndex == inner.startIndex ? String(inner) : "--" + String(name)
-      }
+    text.filter { !"\"'`\\".contains($0) }.split(whereSeparator: \.isWhitespace).map(String.init)
   }
 
   /// Returns whether the text is the whole `join` line for a worker.
@@ -76,6 +64,9 @@ package struct JoinString: Sendable, Equatable {
   /// option belong to it.
   private static func string(in text: String) throws(Failure) -> String {
     let words = words(of: text)
+    guard !words.contains(where: { $0.hasPrefix("–") || $0.hasPrefix("—") }) else {
+      throw invalid("an option after it has a long dash in the place of --")
+    }
     let join = words.indices.first { place in
       words[place].lowercased() == "join"
         && (place == 0 || ["muster", "microk8s"].contains { words[place - 1].hasSuffix($0) })
@@ -86,9 +77,6 @@ package struct JoinString: Sendable, Equatable {
       throw invalid("it has no part of the form HOST:PORT/TOKEN/CHECK")
     }
     if let scheme = string.firstRange(of: "://") { string.removeSubrange(..<scheme.upperBound) }
-    // A link, followed by the text that it shows.
-    if let bar = string.firstIndex(of: "|") { string.removeSubrange(bar...) }
-    while let last = string.last, ".,;".contains(last) { string.removeLast() }
     return string
   }
 

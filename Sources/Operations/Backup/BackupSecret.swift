@@ -9,12 +9,13 @@ package import Platform
 
 /// A passphrase, or a random key of 64 hex digits.
 package struct BackupSecret {
-  /// The secret as it was given, without the line end after it.
-  private let given: [UInt8]
-  /// The normalised secret, which does not depend on the editor or keyboard it went through.
-  package let text: [UInt8]
+  /// The bytes of the file or of the line that was typed.
+  let typed: [UInt8]
+  /// Those bytes without the line end after them.
+  let given: [UInt8]
+  private let origin: String
   private static let sizes = 12...4096
-  private static let byteOrderMark = Array("\u{feff}".utf8)
+  static let byteOrderMark = Array("\u{feff}".utf8)
 
   /// Takes a secret without the line end after it.
   /// - Parameter origin: what messages call it.
@@ -27,49 +28,29 @@ package struct BackupSecret {
           + "passphrase or key of a backup has \(Self.sizes.lowerBound) to "
           + "\(Self.sizes.upperBound) bytes", .usage)
     }
+    self.typed = typed
     self.given = given
-    text = Self.decoded(typed).map(Self.normalized).flatMap { $0.isEmpty ? nil : $0 } ?? given
+    self.origin = origin
   }
 
-  /// Returns nil for bytes that are no text in UTF-8, or in UTF-16.
-  private static func decoded(_ bytes: [UInt8]) -> String? {
-    let isBigEndian = bytes.starts(with: [0xfe, 0xff])
-    guard isBigEndian || bytes.starts(with: [0xff, 0xfe]), bytes.count.isMultiple(of: 2) else {
-      return String(validating: bytes, as: UTF8.self)
+  /// Returns the bytes from which the key of a new backup is derived: a key's digits, or the
+  /// passphrase as it was given.
+  /// - Throws: `Failure` with exit code 2 if typing the secret anew would not open the backup.
+  package func forWriting() throws(Failure) -> [UInt8] {
+    let plain = Array(given.trimmingPrefix(Self.byteOrderMark))
+    let digits = plain.filter { !" \t\r\n".utf8.contains($0) }
+    let secret = Self.key(in: digits) == nil ? plain : digits
+    guard secret == normalized else {
+      throw Failure(
+        "\(origin) is UTF-16, has a blank or an invisible character at one end, or has an accent "
+          + "apart from its letter. Type it again, and save it as UTF-8",
+        .usage)
     }
-    let units = stride(from: 0, to: bytes.count, by: 2).map { place in
-      let unit = UInt16(bytes[place]) << 8 | UInt16(bytes[place + 1])
-      return isBigEndian ? unit : unit.byteSwapped
-    }
-    return String(validating: units, as: UTF16.self)
+    return secret
   }
 
-  /// Returns the digits of a key, or a passphrase in NFC without blanks at its ends.
-  private static func normalized(_ text: String) -> [UInt8] {
-    // The zeros are those of UTF-16 without a byte-order mark.
-    func isBlank(_ scalar: Unicode.Scalar) -> Bool {
-      scalar.properties.isWhitespace || [0, 0x200b, 0xfeff].contains(scalar.value)
-    }
-    let digits = Array(String(text.unicodeScalars.filter { !isBlank($0) }).utf8)
-    if key(in: digits) != nil { return digits }
-    let scalars = text.unicodeScalars.drop(while: isBlank).reversed().drop(while: isBlank)
-    // The standard library has no other way to NFC, and the program has no ICU.
-    return String(String.UnicodeScalarView(scalars.reversed()))._nfcCodeUnits
-  }
-
-  private static func key(in text: [UInt8]) -> [UInt8]? {
+  static func key(in text: [UInt8]) -> [UInt8]? {
     text.count == 64 ? bytes(hex: String(decoding: text, as: UTF8.self)) : nil
-  }
-
-  /// The bytes from which a file's key may be derived. Release 0.2.0 takes a secret as it is given,
-  /// so these include the usual flaws of a key's file.
-  var spellings: [[UInt8]] {
-    var all = [text, given]
-    if Self.key(in: text) != nil {
-      let wide: [UInt8] = [0xff, 0xfe] + (text + [13, 10]).flatMap { [$0, 0] }
-      all += [text + [32], [32] + text, Self.byteOrderMark + text, wide]
-    }
-    return all.indices.filter { !all[..<$0].contains(all[$0]) }.map { all[$0] }
   }
 
   /// Reads a secret from a file; `-` means standard input.
@@ -78,15 +59,6 @@ package struct BackupSecret {
     var content: [UInt8] = []
     while content.count <= 2 * Self.sizes.upperBound, let more = try file.next() { content += more }
     try self.init(content, origin: file.path)
-  }
-
-  /// Returns the key of the file that a block belongs to; nil if this is not its secret.
-  func key(of header: BlockHeader) throws -> SymmetricKey? {
-    for spelling in spellings {
-      let (key, check) = try Self.derive(spelling, salt: header.salt)
-      if check == header.check { return key }
-    }
-    return nil
   }
 
   /// Returns the key of the file with this salt, and bytes that tell whether a secret is right.

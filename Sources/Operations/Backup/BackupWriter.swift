@@ -11,7 +11,7 @@ final class BackupWriter {
   /// The number of bytes written so far.
   private(set) var size: UInt64 = 0
 
-  /// - Parameter secret: the `text` of a `BackupSecret`.
+  /// - Parameter secret: what `BackupSecret.forWriting` returns.
   init(_ secret: [UInt8], to output: @escaping ([UInt8]) throws -> Void) throws {
     salt = Random.bytes(BlockHeader.saltSize)
     (key, check) = try BackupSecret.derive(secret, salt: salt)

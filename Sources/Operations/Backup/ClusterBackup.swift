@@ -95,8 +95,9 @@ package struct ClusterBackup {
     to path: String, secret: BackupSecret
   ) async throws -> (notice: BackupNotice, objects: DatastoreExport?) {
     let partial = path == "-" ? path : "\(path).\(hex(Random.bytes(4)))\(BackupDirectory.partial)"
+    let secretBytes = try secret.forWriting()
     let file = try NewFile(partial)
-    let writer = try BackupWriter(secret.text) { try file.write($0) }
+    let writer = try BackupWriter(secretBytes) { try file.write($0) }
     var export: DatastoreExport?
     try await writeAllButObjects(writer)
     if let objects { try await writer.write(BackupPart.objects) { export = try await objects($0) } }

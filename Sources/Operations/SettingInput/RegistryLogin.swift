@@ -1,9 +1,7 @@
 import Basics
 import FoundationEssentials
 import Membership
-import PlainText
 import Platform
-import YAML
 
 /// Finds `USER:PASSWORD` in a file with that line, or in the `config.json` of Docker or Podman.
 enum RegistryLogin {
@@ -19,28 +17,23 @@ enum RegistryLogin {
 
   private static let advice = "Give a file with one line, like USER:PASSWORD"
 
-  static func read(_ text: String, for host: String) throws(Failure) -> String {
-    let login = text.first { !$0.isWhitespace } == "{" ? try docker(text, host) : try line(in: text)
+  static func read(_ bytes: [UInt8], for host: String) throws(Failure) -> String {
+    let text = try SettingFileReader.text(of: bytes)
+    let login =
+      text.first { !$0.isWhitespace } == "{"
+      ? try docker(text, host) : try SettingFileReader.value(in: bytes, like: "USER:PASSWORD")
     let parts = login.split(separator: ":", maxSplits: 1)
-    guard parts.count == 2, !login.hasPrefix(":"), !login.contains(where: \.isNewline),
-      !parts[0].contains(where: { $0.isWhitespace || $0 == "=" }),
+    guard parts.count == 2, !login.hasPrefix(":"), !login.contains(where: \.isNewline) else {
+      throw Failure("that file has no login. \(advice)", .usage)
+    }
+    guard !parts[0].contains(where: { $0.isWhitespace || $0 == "=" }),
       parts[1].first?.isWhitespace == false
-    else { throw Failure("that file has no login. \(advice)", .usage) }
-    return login
-  }
-
-  private static func line(in text: String) throws(Failure) -> String {
-    let lines = text.split(separator: "\n").map { TypedValue.trimmed($0) }.filter {
-      !$0.isEmpty && !$0.hasPrefix("#")
-    }
-    guard lines.count == 1, let value = VariableFile.value(in: lines[0][...]) else {
-      throw Failure("that file must have one line, like USER:PASSWORD", .usage)
-    }
-    guard value == lines[0] || !lines[0].hasPrefix(value) else {
+    else {
       throw Failure(
-        "the end of that line may be a comment. Put quotes around USER:PASSWORD", .usage)
+        "that login has a blank or = in the user's name, or a blank before the password. \(advice)",
+        .usage)
     }
-    return String(value)
+    return login
   }
 
   private static func docker(_ text: String, _ host: String) throws(Failure) -> String {
@@ -53,7 +46,9 @@ enum RegistryLogin {
       throw Failure("that config.json has no login for \(host). Run: docker login \(host)", .usage)
     }
     if let data = entry.auth.flatMap({ Data(base64Encoded: $0) }), !data.isEmpty {
-      return TypedValue.trimmed(String(decoding: data, as: UTF8.self).filter { !$0.isNewline })
+      // `echo USER:PASSWORD | base64` adds a line end.
+      let login = try SettingFileReader.text(of: Array(data))
+      return login.hasSuffix("\n") ? String(login.dropLast()) : login
     }
     guard let user = entry.username, let password = entry.password else {
       throw Failure("that config.json leaves the password to a credential store. \(advice)", .usage)

@@ -11,7 +11,7 @@ import SwiftASN1
 import Volumes
 import YAML
 
-/// Reads the file of any setting as it was meant, or refuses it with the cause. No message quotes
+/// Reads the file of any setting as it was written, or refuses it with the cause. No message quotes
 /// the file, which may have a secret.
 package enum SettingFileReader {
   /// Returns what the cluster keeps for an operator's file.
@@ -23,37 +23,47 @@ package enum SettingFileReader {
     if key.hasPrefix(SettingKey.registryLogin) {
       let host = String(key.dropFirst(SettingKey.registryLogin.count))
       return RegistryFiles.file(
-        ofLogin: try RegistryLogin.read(text(of: bytes), for: host), salt: salt)
+        ofLogin: try RegistryLogin.read(bytes, for: host), salt: salt)
     }
     if key.hasPrefix(SettingKey.registryCA) || key == rows.acmeCA.name {
       return try certificates(in: text(of: bytes))
     }
     if SettingKey.isReceiver(key) {
-      guard let url = ReceiverURL(file: try text(of: bytes)) else {
-        throw Failure(
-          "\(key) takes one URL that begins with https:// or http://. Write a blank as %20, and "
-            + "other special characters likewise", .usage)
-      }
-      return url.file(salt: salt)
+      return try receiver(value(in: bytes, like: "https://HOST/PATH"), for: key, salt: salt)
     }
     switch key {
     case SettingKey.backupKey: return try backupKey(in: bytes)
     case SettingKey.backupCredentials:
-      return try BucketCredentials(parsing: text(of: bytes)).file(salt: salt)
-    case rows.acmeCredentials.name: return try variables(in: text(of: bytes), salt: salt)
+      return try BucketCredentials(parsing: bytes).file(salt: salt)
+    case rows.acmeCredentials.name: return try variables(in: bytes, salt: salt)
     case SettingKey.previousSecretsKey:
       let keys = Array(try text(of: bytes).utf8)
       _ = try SettingFiles.secretsKeys(in: keys)
       return keys
-    default:
-      // A component reads the rest itself, but few know a byte-order mark or UTF-16.
-      let marks: [[UInt8]] = [[0xef, 0xbb, 0xbf], [0xff, 0xfe], [0xfe, 0xff]]
-      return marks.contains { bytes.starts(with: $0) } ? Array(try text(of: bytes).utf8) : bytes
+    default: return Array(try text(of: bytes).utf8)
     }
   }
 
-  /// Decodes a file in any usual encoding.
-  package static func text(of bytes: [UInt8]) throws(Failure) -> String {
+  /// Returns what the cluster keeps for the URL of a receiver.
+  package static func receiver(_ text: String, for key: String, salt: [UInt8]) throws(Failure)
+    -> [UInt8]
+  {
+    guard let url = ReceiverURL(text) else {
+      throw Failure(
+        "\(key) takes one URL that begins with https:// or http://, and nothing before it. Write a "
+          + "blank as %20, and other special characters likewise", .usage)
+    }
+    return url.file(salt: salt)
+  }
+
+  /// Returns the only value in a file of credentials.
+  package static func value(in bytes: [UInt8], like form: String) throws(Failure) -> String {
+    do { return try CredentialFile.value(in: bytes, like: form) } catch {
+      throw Failure("that file", error, .usage)
+    }
+  }
+
+  static func text(of bytes: [UInt8]) throws(Failure) -> String {
     do { return try TextFile.decode(bytes) } catch { throw Failure("that file", error, .usage) }
   }
 
@@ -82,7 +92,7 @@ package enum SettingFileReader {
 
   /// The log has the digest of the key, from which a passphrase could be guessed.
   private static func backupKey(in bytes: [UInt8]) throws(Failure) -> [UInt8] {
-    guard let key = BackupKey(try BackupSecret(bytes, origin: "that file").text) else {
+    guard let key = BackupKey(try BackupSecret(bytes, origin: "that file").forWriting()) else {
       throw Failure(
         "backups to a target need a key of 64 random hex digits, and no passphrase. Create one "
           + "with openssl rand -hex 32 >FILE, and add: backup.key=FILE", .usage)
@@ -90,9 +100,9 @@ package enum SettingFileReader {
     return key.file
   }
 
-  private static func variables(in text: String, salt: [UInt8]) throws(Failure) -> [UInt8] {
-    let lines: [VariableFile.Variable]
-    do { lines = try VariableFile.parse(text, pastedBefore: "lego") } catch {
+  private static func variables(in bytes: [UInt8], salt: [UInt8]) throws(Failure) -> [UInt8] {
+    let lines: [CredentialFile.Variable]
+    do { lines = try CredentialFile.variables(in: bytes) } catch {
       throw Failure("that file", error, .usage)
     }
     guard !lines.isEmpty else { throw Failure("that file has no line like NAME=value", .usage) }
@@ -101,8 +111,7 @@ package enum SettingFileReader {
         "line \(line.line) names a file, which other nodes lack. Give its content instead, on one "
           + "line: echo \"\(line.name.dropLast(5))='$(tr -d '\\n' <FILE)'\"", .usage)
     }
-    return Array(
-      VariableFile.text(of: lines.reduce(into: [:]) { $0[$1.name] = $1.value }, comment: hex(salt))
-        .utf8)
+    return StoredVariables.file(
+      of: lines.reduce(into: [:]) { $0[$1.name] = $1.value }, comment: hex(salt))
   }
 }

@@ -1,5 +1,4 @@
-// Decodes every file that a person edits: editors save text in various encodings and with various
-// line ends.
+// Turns the bytes of every file that a person edits into text, or refuses them.
 
 /// An error in a text. Lines and columns are counted from 1.
 package struct TextError: Error, Equatable, Sendable, CustomStringConvertible {
@@ -21,75 +20,68 @@ package struct TextError: Error, Equatable, Sendable, CustomStringConvertible {
 
 /// Decodes text files.
 package enum TextFile {
-  /// Decodes UTF-8 or UTF-16. Removes the byte-order mark and converts line ends to line feeds.
-  /// - Throws: `TextError` for other encodings and for control characters.
+  /// Decodes UTF-8, without its byte-order mark, and with line feeds for CR LF.
+  /// - Throws: `TextError` for anything else, and for control characters.
   package static func decode(_ bytes: [UInt8]) throws(TextError) -> String {
-    let units = lineFeeds(try utf8(bytes))
-    if let control = units.firstIndex(where: { $0 < 32 && $0 != 9 && $0 != 10 }) {
-      let line = 1 + units[..<control].count { $0 == 10 }
-      throw TextError(line: line, "a control character; the file may be damaged")
-    }
-    if let text = String(validating: units, as: UTF8.self) { return text }
-    let lines = units.split(separator: 10, omittingEmptySubsequences: false)
-    let line = lines.firstIndex { String(validating: $0, as: UTF8.self) == nil }
-    throw TextError(line: line.map { $0 + 1 }, "this is not UTF-8; save the file as UTF-8")
-  }
-
-  /// Removes the byte-order mark. Converts UTF-16, which is recognized by its mark or its first
-  /// character, to UTF-8.
-  private static func utf8(_ bytes: [UInt8]) throws(TextError) -> ArraySlice<UInt8> {
-    if bytes.starts(with: [0xef, 0xbb, 0xbf]) { return bytes.dropFirst(3) }
-    guard bytes.count > 1 else { return bytes[...] }
-    let (high, low): (Int, Int)
-    switch (bytes[0], bytes[1]) {
-    case (0xff, 0xfe), (1..., 0):
-      high = 1
-      low = 0
-    case (0xfe, 0xff), (0, 1...):
-      high = 0
-      low = 1
-    default: return bytes[...]
-    }
-    let units = stride(from: 0, to: bytes.count - 1, by: 2).map {
-      UInt16(bytes[$0 + high]) << 8 | UInt16(bytes[$0 + low])
-    }
-    guard bytes.count.isMultiple(of: 2), let text = String(validating: units, as: UTF16.self) else {
-      throw TextError("this is broken UTF-16; save the file as UTF-8")
-    }
-    let start = text.unicodeScalars.first == "\u{feff}" ? 3 : 0
-    return Array(text.utf8)[start...]
-  }
-
-  /// Replaces CR LF and single CR by line feeds.
-  private static func lineFeeds(_ bytes: ArraySlice<UInt8>) -> [UInt8] {
-    guard bytes.contains(13) else { return Array(bytes) }
-    var out: [UInt8] = []
-    out.reserveCapacity(bytes.count)
-    var previous: UInt8 = 0
-    for byte in bytes {
-      if byte != 10 || previous != 13 { out.append(byte == 13 ? 10 : byte) }
-      previous = byte
-    }
-    return out
-  }
-
-  /// Replaces typographic characters that word processors and web pages insert by the typed ones:
-  /// spaces, hyphens, and a dash at the start of a line.
-  package static func normalizeTypography(_ text: String) -> String {
-    guard text.utf8.contains(where: { $0 > 127 }) else { return text }
-    var out = String.UnicodeScalarView()
-    var isLineStart = true
-    for scalar in text.unicodeScalars {
-      switch scalar {
-      // Only YAML 1.1 treats the last three as line ends.
-      case "\u{a0}", "\u{2007}", "\u{202f}", "\u{85}", "\u{2028}", "\u{2029}": out.append(" ")
-      case "\u{200b}", "\u{2060}", "\u{feff}": continue
-      case "\u{2010}", "\u{2011}": out.append("-")
-      case "\u{2012}"..."\u{2015}", "\u{2212}": out.append(isLineStart ? "-" : scalar)
-      default: out.append(scalar)
+    let advice = "Save the file as UTF-8. To convert UTF-16: iconv -f UTF-16 -t UTF-8 FILE >NEW"
+    let lines = bytes.trimmingPrefix("\u{feff}".utf8).split(
+      separator: 10, omittingEmptySubsequences: false)
+    var texts: [String] = []
+    for (number, line) in zip(1..., lines) {
+      let content = line.last == 13 ? line.dropLast() : line
+      guard let text = String(validating: content, as: UTF8.self) else {
+        throw TextError(line: number, "this is not UTF-8. \(advice)")
       }
-      isLineStart = scalar == "\n" || isLineStart && out.last == " "
+      guard !content.contains(13) else {
+        throw TextError(
+          line: number, #"a line ends with CR alone. To convert it: tr '\r' '\n' <FILE >NEW"#)
+      }
+      guard content.allSatisfy({ $0 >= 32 || $0 == 9 }) else {
+        throw TextError(line: number, "a control character, as in a damaged file. \(advice)")
+      }
+      texts.append(text)
     }
-    return String(out)
+    return texts.joined(separator: "\n")
+  }
+
+  /// Decodes a file of options. Outside of comment lines, it refuses what word processors and web
+  /// pages put in the place of blanks and hyphens: the file would not mean what its reader sees.
+  package static func decodeOptions(_ bytes: [UInt8]) throws(TextError) -> String {
+    let text = try decode(bytes)
+    for (number, line) in zip(1..., text.split(separator: "\n", omittingEmptySubsequences: false)) {
+      let scalars = line.unicodeScalars.drop { $0 == " " || $0 == "\t" }
+      // libyaml ends a comment at any of Unicode's line breaks.
+      let found =
+        scalars.first == "#"
+        ? scalars.first { Character($0).isNewline }
+        : scalars.prefix(1).first(where: isLongDash) ?? scalars.first(where: isLookalike)
+      if let found { throw TextError(line: number, advice(about: found)) }
+    }
+    return text
+  }
+
+  /// Throws if a value begins with a word processor's quote, which no format takes for a quote.
+  package static func requireStraightQuotes(_ value: Substring, line: Int) throws(TextError) {
+    guard let first = value.first, "“”„‘’‚«".contains(first) else { return }
+    throw TextError(line: line, "\(first) is a curly quote. Type straight ones: ' or \"")
+  }
+
+  /// Returns whether a character is invisible, or looks like a blank or a hyphen and is none.
+  static func isLookalike(_ scalar: Unicode.Scalar) -> Bool {
+    // The joiners belong to emoji, and to words in several scripts.
+    guard !scalar.isASCII, scalar != "\u{200c}", scalar != "\u{200d}" else { return false }
+    return scalar.properties.isWhitespace || scalar.properties.generalCategory == .format
+      || scalar == "\u{2010}" || scalar == "\u{2011}"
+  }
+
+  private static func isLongDash(_ scalar: Unicode.Scalar) -> Bool {
+    (0x2012...0x2015).contains(scalar.value) || scalar == "\u{2212}"
+  }
+
+  private static func advice(about scalar: Unicode.Scalar) -> String {
+    let digits = String(scalar.value, radix: 16, uppercase: true)
+    let code = String(repeating: "0", count: max(0, 4 - digits.count)) + digits
+    return "this line has U+\(code), which is invisible or only looks like a blank or a hyphen. "
+      + "Type the line again"
   }
 }

@@ -30,7 +30,8 @@ struct YAMLComposer {
     switch event.kind {
     case .alias(let name): return try resolveAlias(name, at: event)
     case .scalar(let text, let isPlain):
-      content = .text(isPlain ? try removingCurlyQuotes(text, event) : text, isPlain: isPlain)
+      if isPlain { try TextFile.requireStraightQuotes(text[...], line: event.line) }
+      content = .text(text, isPlain: isPlain)
     case .listStart:
       var items: [YAMLNode] = []
       while events[next].kind != .end { items.append(try node()) }
@@ -82,16 +83,5 @@ struct YAMLComposer {
         "aliases stand for more than \(Self.aliasLimit) values here")
     }
     return anchor.node
-  }
-
-  /// Removes the “curly” quotes that word processors insert.
-  private func removingCurlyQuotes(_ text: String, _ event: YAMLEvent) throws(TextError) -> String {
-    guard let first = text.first, "“”„‘’‚«".contains(first) else { return text }
-    guard let last = text.dropFirst().last(where: { "“”‘’»".contains($0) }) else {
-      throw TextError(
-        line: event.line, column: event.column,
-        "the quote \(first) is not closed; type straight quotes (\")")
-    }
-    return text.last == last ? String(text.dropFirst().dropLast()) : text
   }
 }

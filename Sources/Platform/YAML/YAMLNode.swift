@@ -70,7 +70,7 @@ package struct YAMLDocument: Sendable {
   /// - Throws: `TextError` with the position of the mistake.
   package init(_ bytes: [UInt8]) throws(TextError) {
     guard bytes.count <= Self.limit else { throw TextError("it is larger than 1 MiB") }
-    text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+    text = try TextFile.decodeOptions(bytes)
     var composer = YAMLComposer(events: try YAMLEvent.all(in: text))
     root = try composer.document()
   }

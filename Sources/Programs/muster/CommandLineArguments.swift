@@ -1,6 +1,5 @@
 // Accepts command lines as people type them: options before the command, a command in two words or
-// in capital letters, attached values, a word processor's long dashes. The parser gets the standard
-// form.
+// in capital letters, attached values. The parser gets the standard form.
 
 import ArgumentParser
 
@@ -19,7 +18,7 @@ enum CommandLineArguments {
   static func normalized(_ typed: [String]) throws -> [String] {
     // The shell asks for completions.
     if typed.first == "---completion" { return typed }
-    var arguments = Array(typed.map(plainDashes).drop { ["muster", "microk8s"].contains($0) })
+    var arguments = Array(typed.drop { ["muster", "microk8s"].contains($0) })
     if arguments.first == "helm3" { arguments[0] = "helm" }
     var commands = Muster.configuration.subcommands
     var path: [String] = []
@@ -43,6 +42,7 @@ enum CommandLineArguments {
         break
       }
     }
+    if path.first.map(clients.contains) != true { try requirePlainDashes(arguments) }
     if path == ["backup"], let word = rest.first, ["list", "ls"].contains(word) {
       throw ValidationError(
         "to list backups: muster volume list. To save to that file: muster backup ./\(word)")
@@ -109,12 +109,11 @@ enum CommandLineArguments {
       Suggestions.unknownCommand(word, after: path, among: names + (path.isEmpty ? ["help"] : [])))
   }
 
-  /// Restores dashes that a word processor changed: `—worker` was `--worker`, `–15m` was `-15m`.
-  private static func plainDashes(_ argument: String) -> String {
-    guard let first = argument.first, "–—".contains(first),
-      let next = argument.dropFirst().first, next.isLetter || next.isNumber
-    else { return argument }
-    let rest = argument.dropFirst()
-    return (next.isNumber || rest.count == 1 ? "-" : "--") + rest
+  /// Refuses `—dry-run`, which the parser would take for the name of a node or a file.
+  private static func requirePlainDashes(_ arguments: [String]) throws {
+    let words = arguments.prefix { $0 != "--" }
+    guard words.contains(where: { $0.hasPrefix("–") || $0.hasPrefix("—") }) else { return }
+    throw ValidationError(
+      "an argument begins with a long dash, as word processors write it. Type - or -- in its place")
   }
 }

@@ -45,7 +45,7 @@ struct GivenSetting {
     }
     let text: String
     do throws(TextError) {
-      text = TextFile.normalizeTypography(try TextFile.decode(bytes))
+      text = try TextFile.decodeOptions(bytes)
     } catch {
       throw Failure(path, error, .usage)
     }
@@ -89,8 +89,11 @@ struct GivenSetting {
     if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
     let isURL = SettingKey.isReceiver(key) && path.contains("://")
     do throws(Failure) {
-      let bytes = try SettingFileReader.read(
-        isURL ? Array(path.utf8) : SettingFiles.content(of: path), for: key, salt: Random.bytes(16))
+      let salt = Random.bytes(16)
+      let bytes =
+        isURL
+        ? try SettingFileReader.receiver(path, for: key, salt: salt)
+        : try SettingFileReader.read(SettingFiles.content(of: path), for: key, salt: salt)
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
       if isURL { throw failure(error.message, error.exitCode) }

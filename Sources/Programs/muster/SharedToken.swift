@@ -21,7 +21,7 @@ struct SharedToken {
     var bytes: [UInt8] = []
     while bytes.count < 1024, let more = try source.next() { bytes += more }
     do {
-      secret = try JoinString.token(SettingFileReader.text(of: bytes).filter { !$0.isWhitespace })
+      secret = try JoinString.token(SettingFileReader.value(in: bytes, like: "32 hex digits"))
       guard Set(secret).count > 4 else { throw Failure("a token has random digits") }
     } catch {
       throw Failure(

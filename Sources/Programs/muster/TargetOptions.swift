@@ -11,7 +11,6 @@ import NodeFiles
 import PlainText
 import Platform
 import Projections
-import SettingInput
 import Volumes
 
 struct TargetOptions: ParsableArguments {
@@ -52,11 +51,11 @@ struct TargetOptions: ParsableArguments {
     from target: BackupTarget, with secret: BackupSecret, into directory: DataDirectory,
     isDryRun: Bool, restore: (String, [UInt8]?) async throws -> Void
   ) async throws {
-    guard let key = BackupKey(secret.text) else {
+    guard let key = BackupKey(secret.normalized) else {
       throw Failure("the key of backups at a target has 64 hex digits, and this is none", .identity)
     }
     let credentials = try credentials.map {
-      try BucketCredentials(parsing: SettingFileReader.text(of: SettingFiles.content(of: $0)))
+      try BucketCredentials(parsing: SettingFiles.content(of: $0))
     }
     try directory.requireReadable()
     let store = ProgramStore(directory)

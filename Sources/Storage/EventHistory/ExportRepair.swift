@@ -28,25 +28,9 @@ struct ExportRepair {
   }
 
   /// Returns a valid file with everything that can be proven; nil if nothing can.
-  static func repair(_ raw: [UInt8], name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
-    var data = raw.starts(with: [0xef, 0xbb, 0xbf]) ? Array(raw.dropFirst(3)) : raw
-    var findings = data.count == raw.count ? [] : ["a byte-order mark was added"]
-    if data.starts(with: Array((ExportHeader.magic + "\r\n").utf8)) {
-      data = withoutCarriageReturns(data)
-      findings.append("it was copied as text, which changed its line ends")
-    }
-    var repair = ExportRepair(data: data, findings: findings)
+  static func repair(_ data: [UInt8], name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
+    var repair = ExportRepair(data: data, findings: [])
     return repair.result(name)
-  }
-
-  private static func withoutCarriageReturns(_ data: [UInt8]) -> [UInt8] {
-    var out: [UInt8] = []
-    out.reserveCapacity(data.count)
-    for (place, byte) in data.enumerated() {
-      let isReturn = byte == 13 && place + 1 < data.count && data[place + 1] == 10
-      if !isReturn { out.append(byte) }
-    }
-    return out
   }
 
   private mutating func result(_ name: String) -> (bytes: [UInt8], damage: ExportDamage)? {

@@ -96,7 +96,7 @@ import Testing
       ("pod-range", "10.42.0.0/16, fd00:1::/56", "10.42.0.0/16,fd00:1::/56"),
       ("registry.docker.io", "https://a , https://b", "https://a,https://b"),
       ("load-balancer-pool", "10.0.0.200-220, 10.0.1.0/30", "10.0.0.200-10.0.0.220,10.0.1.0/30"),
-      ("load-balancer-pool", "10.0.0.7 \u{2013} 10.0.0.9", "10.0.0.7-10.0.0.9"),
+      ("load-balancer-pool", "10.0.0.7 - 10.0.0.9", "10.0.0.7-10.0.0.9"),
       ("load-balancer-pool", "fd00::10-1f", "fd00::10-fd00::1f"),
     ])
   func spellings(key: String, typed: String, recorded: String) {

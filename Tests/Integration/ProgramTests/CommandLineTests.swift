@@ -84,6 +84,14 @@ extension Program {
       }
     }
 
+    @Test("An option with a long dash is refused, and not taken for the name of a file")
+    func longDash() async throws {
+      try await withSandbox { sandbox in
+        let outcome = try await sandbox.addNode("nobody").run("backup", "—passphrase")
+        #expect(outcome.code == 2 && outcome.err.contains("long dash"), "\(outcome)")
+      }
+    }
+
     @Test("Durations are a number of seconds or units from large to small")
     func durations() async throws {
       try await withSandbox { sandbox in
@@ -171,10 +179,10 @@ extension Program {
     }
 
     @Test(
-      "Options before the command, capitals, long dashes and a repeated program name are accepted",
+      "Options before the command, capitals and a repeated program name are accepted",
       arguments: [
         ["--data-dir", "%", "status"], ["--data-dir=%", "-o", "pretty", "status"],
-        ["status", "—data-dir", "%"], ["Status", "--data-dir", "%"],
+        ["Status", "--data-dir", "%"],
         ["muster", "--data-dir", "%", "STATUS"],
       ])
     func lenientSyntax(_ arguments: [String]) async throws {

@@ -15,7 +15,8 @@ struct ComponentRuleTests {
   @Test("A file of flags is read as editors save it")
   func flags() throws {
     let text =
-      "\u{feff}# flags\r\n\r\n  --a=1 # one\r\n--b two words\r\n--c = \"x #y\"\r\n--d\r\n--a=\r\n"
+      "\u{feff}# flags\r\n\r\n  --a=1 # one\r\n--b two words\t# more\r\n"
+      + "--c = \"x #y\"\r\n--d\r\n--a=\r\n"
     let flags = try ComponentFlags(parsing: Array(text.utf8), file: "f")
     let own: ComponentFlags = ["a": "0", "z": "9"]
     #expect(
@@ -25,7 +26,10 @@ struct ComponentRuleTests {
 
   @Test(
     "A line that is not one flag is refused without being quoted",
-    arguments: ["secret", "--", "--a=\"secret", "--a=1 --b=secret", "--a --secret"])
+    arguments: [
+      "secret", "--", "--a=\"secret", "--a=1 --b=secret", "--a --secret", "--a=1\t--b=secret",
+      "--a=“secret”", "--a='secret\u{a0}'", "\u{2013}a=secret",
+    ])
   func badFlags(line: String) {
     do {
       _ = try ComponentFlags(parsing: Array("--v=1\n\(line)".utf8), file: "f")

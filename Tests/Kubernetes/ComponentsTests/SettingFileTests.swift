@@ -21,26 +21,25 @@ import Testing
       ),
       ("registry-ca.a.io", ca, "subject=CN=ours\n\(ca)-----BEGIN PRIVATE KEY-----\n"),
       ("acme.credentials", "TOKEN=a#b", "; ours\nexport TOKEN = \"a#b\" # until May\n"),
-      ("acme.credentials", "A=b\nC=d", "A=b \\\nC=\"d\" \\\nlego --dns x \\\n  -d a.example run\n"),
-      ("acme.credentials", "A=b", "export A=\u{201c}b\u{201d}\n"),
-      ("acme.credentials", "A=b\nC=d e", "export A=b C='d e';\n"),
-      ("acme.credentials", "A=a$b\nB=it's\nC=x\\y", "A=\"a\\$b\"\nB='it'\\''s'\nC='x\\y'\n"),
+      (login, "robot$ci:open sesame", "\"robot$ci:open sesame\"\n"),
+      ("notify.to", "https://a.io/t?a=b#c", "# ours\n'https://a.io/t?a=b#c'\n"),
+      ("dns.zones", "a.io {\n}\n", "a.io {\n}\n"),
       (
         "backup.credentials", "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b",
-        "AWS_ACCESS_KEY_ID=a \\\nAWS_SECRET_ACCESS_KEY='b' \\\n"
-      ),
-      (
-        "backup.credentials", "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b",
-        "[default]\naws_access_key_id = a # ours\naws_secret_access_key = b\n"
+        "[default]\naws_access_key_id = a\naws_secret_access_key = b\n"
       ),
     ])
   func spellings(key: String, plain: String, other: String) throws {
     let expected = try read(plain, for: key)
     let windows = "\u{feff}" + other.replacing("\n", with: "\r\n")
-    let wide = windows.utf16.flatMap { [UInt8($0 & 0xff), UInt8($0 >> 8)] }
-    for bytes in [Array(other.utf8), Array(windows.utf8), wide] {
+    for bytes in [Array(other.utf8), Array(windows.utf8)] {
       #expect(try SettingFileReader.read(bytes, for: key, salt: [1]) == expected)
     }
+    let wide = windows.utf16.flatMap { [UInt8($0 & 0xff), UInt8($0 >> 8)] }
+    let refusal = #expect(throws: Failure.self) {
+      try SettingFileReader.read(wide, for: key, salt: [1])
+    }
+    #expect(refusal?.message.contains("Save the file as UTF-8") == true)
   }
 
   @Test(
@@ -52,7 +51,18 @@ import Testing
       ("acme.ca", "-----BEGIN CERTIFICATE-----\nsesame", "cut off"),
       ("acme.credentials", "A=b\nTOKEN=\"sesame", ":2"),
       ("acme.credentials", "TOKEN_FILE=/sesame", "names a file"),
-      ("acme.credentials", "A=b\nTOKEN=\"${sesame}\"", ":2: muster fills in no"),
+      ("acme.credentials", "A=b\nTOKEN=\"${sesame}\"", ":2: a shell would change"),
+      ("acme.credentials", "A=sesame B=c", "a shell would change"),
+      ("acme.credentials", "A=sesame \\\nlego run", "a shell would change"),
+      ("acme.credentials", "A=\"open\\$sesame\"", "a shell would change"),
+      ("acme.credentials", "A=sesame #1", "may be a comment"),
+      ("acme.credentials", "A=open ;sesame", "may be a comment"),
+      ("acme.credentials", "A='it'\\''s sesame'", "after the closing quote"),
+      ("acme.credentials", "A=“sesame”", "curly quote"),
+      ("acme.credentials", "A=sesame\u{a0}", "only looks like"),
+      (login, "ann:open\u{2011}sesame", "only looks like"),
+      ("backup.credentials", "[a]\nregion=b\n[sesame]", "second profile"),
+      ("notify.to", "URL=https://a.io/sesame", "nothing before it"),
       ("acme.credentials", "export =sesame", "NAME=value"),
     ])
   func refusals(key: String, text: String, cause: String) async {

@@ -154,14 +154,16 @@ import Testing
       "[default]\n# mine\naws_access_key_id = id\n\naws_secret_access_key = a=b/secret",
     ]
     for text in files {
-      let stored = try BucketCredentials(parsing: text).file(salt: [1])
+      let stored = try BucketCredentials(parsing: Array(text.utf8)).file(salt: [1])
       #expect(
-        try BucketCredentials(parsing: String(decoding: stored, as: UTF8.self)).variables == wanted)
+        try BucketCredentials(stored: stored).variables == wanted)
     }
     for text in [
       "secret", "AWS_ACCESS_KEY_ID=secret", files[0] + "LD_PRELOAD=secret", files[0] + files[1],
     ] {
-      let failure = #expect(throws: Failure.self) { try BucketCredentials(parsing: text) }
+      let failure = #expect(throws: Failure.self) {
+        try BucketCredentials(parsing: Array(text.utf8))
+      }
       #expect(failure?.message.contains("secret") == false)
     }
     for target in ["s3:https://id:secret@host/b", "sftp://me:secret@host/b", "s3:host", "backups"] {

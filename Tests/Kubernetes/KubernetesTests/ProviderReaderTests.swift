@@ -179,13 +179,13 @@ import Testing
     #expect(new.dropFirst(11) == expected.suffix(3))
   }
 
-  @Test("Unicode line separators in comments do not shift the replaced lines")
+  @Test("a file with Unicode line separators, which would shift the lines, is written anew")
   func separators() throws {
     let old = try #require(golden)
     for separator in ["\u{85}", "\u{2028}", "\u{2029}"] {
       let comments = String(repeating: "# ours\(separator)", count: 30)
       let new = try text(addresses("10.0.0.3:16443"), comments + "\n" + old)
-      #expect(new.hasPrefix("# ours") && new.hasSuffix("\n        - address: 10.0.0.3:16443\n"))
+      #expect(try new == text(addresses("10.0.0.3:16443"), old))
     }
   }
 
@@ -225,8 +225,6 @@ import Testing
       ("--refresh-interval 0\n", 0), ("--refresh-interval 0s", 0), ("--refresh-interval=45s", 45),
       ("--kubeconfig ${X}/y\n--refresh-interval \"1m30s\"\r\n", 90), ("", 30),
       ("# --refresh-interval 0\n", 30), ("\u{feff}--refresh-interval 0\n", 0),
-      ("\u{2013}refresh-interval 0\n", 0), ("refresh\u{2011}interval\u{a0}0\n", 0),
-      ("--refresh-interval \u{201c}0\u{201d}  # mine\n", 0),
       ("--traefik-config /x/traefik.yaml --refresh-interval 0\n", 0),
       ("--refresh-interval=0 --kubeconfig \"/my files/x\"", 0), ("--refresh-interval\n0\n", 0),
       ("--kubeconfig x \\\n  --refresh-interval 5s\t# --refresh-interval 0", 5),
@@ -234,6 +232,15 @@ import Testing
   func good(text: String, seconds: Int64) throws {
     let arguments = try ProxyArguments.parse(Array(text.utf8), file: "args")
     #expect(arguments == ProxyArguments(refreshInterval: .seconds(seconds)))
+  }
+
+  @Test(
+    "a flag that a word processor has changed is refused, and does not unpin the list",
+    arguments: [
+      "\u{2013}refresh-interval 0", "--refresh\u{2011}interval 0", "--refresh-interval “0”",
+    ])
+  func changed(text: String) {
+    #expect(throws: Failure.self) { try ProxyArguments.parse(Array(text.utf8), file: "args") }
   }
 
   @Test("the message about a misspelt option has the file and the line")

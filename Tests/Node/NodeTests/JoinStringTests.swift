@@ -12,21 +12,15 @@ struct JoinStringTests {
   static let string = "10.0.0.1:25000/\(token)/\(check)"
 
   static let pasted: [String] = [
-    string, " \(string)\n", "\(string)/", "\(string).", string.uppercased(),
-    "https://\(string)", "https://\(string)/", "\"\(string)\"", "'\(string)'", "“\(string)”",
-    "`\(string)`", "<\(string)>", "muster join \(string)", "sudo muster join \(string) --worker",
+    string, " \(string)\n", "\(string)/", string.uppercased(),
+    "https://\(string)", "https://\(string)/", "\"\(string)\"", "'\(string)'",
+    "`\(string)`", "muster join \(string)", "sudo muster join \(string) --worker",
     "$ microk8s join \(string) --worker", "muster join --worker \(string)",
     "join \(string)", "root@n2:/srv# /usr/local/bin/muster join \(string)",
     "10.0.0.1:25000/\(token)/\n\(check)",
     "10.0.0.1:25000 / \(token) / \(check)", "10.0.0.1:\r\n25000/\(token)/\(check)",
     "muster join 10.0.0.1:25000/\(token.prefix(20)) \(token.dropFirst(20))/\(check)",
     "muster join 10.0.0.1:25000/\(token)/\(check.prefix(9))\\\n  \(check.dropFirst(9)) --worker",
-    "\u{feff}\(string)", "10.0.0.1:25000/\u{200b}\(token)/\(check)",
-    "<http://\(string)|\(string)>", "[\(string)](http://\(string))", "**\(string)**",
-    "_\(string)_ _",
-    "(\(string))", "\u{1b}[200~\(string)\u{1b}[201~",
-    "> muster join 10.0.0.1:25000/\(token)/\n> \(check)",
-    "muster join \(string) \u{2014}worker",
     "From the node you wish to join to this cluster, run the following:\nmuster join \(string)",
   ]
 
@@ -35,9 +29,19 @@ struct JoinStringTests {
     #expect(try JoinString(parsing: text).text == Self.string)
   }
 
-  @Test("The option --worker is recognized, also with the dashes that chat programs insert")
+  @Test(
+    "A string that a chat program has changed is refused",
+    arguments: [
+      "“\(string)”", "**\(string)**", "<http://\(string)|\(string)>", "\(string)\u{200b}",
+      "muster join \(string) \u{2014}worker", "muster join \(string) --force \u{2013}worker",
+    ])
+  func changedText(_ text: String) {
+    #expect(throws: Failure.self) { try JoinString(parsing: text) }
+  }
+
+  @Test("The option --worker is recognized")
   func workers() {
-    for option in ["--worker", "\u{2014}worker", "\u{2013}worker", "`--worker`"] {
+    for option in ["--worker", "`--worker`"] {
       #expect(JoinString.isForWorker("muster join \(Self.string) \(option)"))
     }
     #expect(!JoinString.isForWorker("muster join \(Self.string)"))

@@ -18,7 +18,7 @@ import Testing
   /// Returns the encrypted blocks of a part, and its end.
   private func written(copies: Int = 1) async throws -> [[UInt8]] {
     var output: [[UInt8]] = []
-    let writer = try BackupWriter(try key().text) { output.append($0) }
+    let writer = try BackupWriter(try key().forWriting()) { output.append($0) }
     for _ in 0..<copies { try await writer.write("part") { try Self.blocks.forEach($0) } }
     return output
   }
@@ -85,7 +85,7 @@ import Testing
     #expect(backup.losses.isEmpty && backup.manifest.hasObjects)
   }
 
-  @Test("A secret is the same after an editor or another keyboard")
+  @Test("A secret opens its backups after an editor or another keyboard")
   func copiesOfSecret() throws {
     for secret in [Self.digits, "gr\u{fc}ne \u{c4}pfel, s\u{fc}\u{df}"] {
       let texts = [
@@ -97,11 +97,25 @@ import Testing
         texts.map { Array($0.utf8) }
         + [wide, wide.map(\.byteSwapped)].map { $0.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] } }
       for copy in copies {
-        #expect(try BackupSecret(copy, origin: "").text == Array(secret.utf8), "\(copy)")
+        #expect(try BackupSecret(copy, origin: "").normalized == Array(secret.utf8), "\(copy)")
       }
     }
     let random: [UInt8] = [32, 0xc3] + Array(0x80..<0x90) + [32]
-    #expect(try BackupSecret(random, origin: "").text == random)
+    #expect(try BackupSecret(random, origin: "").forWriting() == random)
+  }
+
+  @Test("A new backup takes its secret as it is, and refuses one that typing would not give again")
+  func newSecrets() throws {
+    for secret in [Self.digits, "gr\u{fc}ne\u{a0}\u{c4}pfel, s\u{fc}\u{df}"] {
+      #expect(try key("\u{feff}\(secret)\r\n").forWriting() == Array(secret.utf8))
+    }
+    let wrapped = " \(Self.digits.prefix(60))\n\(Self.digits.suffix(4))\n"
+    #expect(try key(wrapped).forWriting() == Array(Self.digits.utf8))
+    let wide: [UInt8] = [0xff, 0xfe] + Self.digits.utf8.flatMap { [$0, 0] }
+    for flawed in [wide, Array("a long passphrase ".utf8), Array("gru\u{308}ne Birnen".utf8)] {
+      let secret = try BackupSecret(flawed, origin: "the key")
+      #expect(throws: Failure.self) { try secret.forWriting() }
+    }
   }
 
   @Test("A backup whose key had a blank opens with that key, and with the right one")

@@ -65,7 +65,7 @@ import Testing
 
   private func backup(manifest: [UInt8], pages: [[UInt8]]) async throws -> [UInt8] {
     var file: [UInt8] = []
-    let writer = try BackupWriter(secret.text) { file += $0 }
+    let writer = try BackupWriter(secret.forWriting()) { file += $0 }
     try await writer.write(BackupPart.manifest) { try $0(manifest) }
     for name in ["args/a", BackupPart.history] { try await writer.write(name) { try $0([1]) } }
     try await writer.write(BackupPart.objects) { try pages.forEach($0) }

@@ -34,31 +34,24 @@ private func refusal(_ bytes: [UInt8]) -> String {
     arguments: [("true", true), ("TRUE", true), ("'yes'", true), ("Off", false), ("1", nil)])
   func truth(text: String, value: Bool?) throws { #expect(try read(text)?.bool == value) }
 
-  /// One file as different editors, web pages and word processors would save it.
+  /// One file as different editors would save it.
   static let variants: [(name: String, bytes: [UInt8])] = {
     let text = "name: rack 7\nports:\n  - 1\n  - 2\n"
-    func utf16(_ text: String, _ order: (UInt16) -> UInt16) -> [UInt8] {
-      text.utf16.flatMap { unit in
-        let unit = order(unit)
-        return [UInt8(truncatingIfNeeded: unit), UInt8(truncatingIfNeeded: unit >> 8)]
-      }
-    }
-    func typed(_ from: Character, _ to: String) -> [UInt8] {
-      Array(text.map { $0 == from ? to : String($0) }.joined().utf8)
-    }
     return [
       ("as it is", Array(text.utf8)), ("byte-order mark", Array("\u{feff}\(text)".utf8)),
-      ("CRLF", typed("\n", "\r\n")), ("CR", typed("\n", "\r")),
-      ("UTF-16LE", utf16("\u{feff}\(text)") { $0 }),
-      ("UTF-16BE", utf16("\u{feff}\(text)") { $0.byteSwapped }),
-      ("UTF-16LE without a mark", utf16(text) { $0 }),
-      ("UTF-16BE without a mark", utf16(text) { $0.byteSwapped }),
-      ("no-break spaces", typed(" ", "\u{a0}")), ("en-dashes", typed("-", "\u{2013}")),
+      ("CRLF", Array(text.replacing("\n", with: "\r\n").utf8)),
       ("quotes", Array(text.replacing("rack 7", with: "\"rack 7\"").utf8)),
-      ("curly quotes", Array(text.replacing("rack 7", with: "\u{201c}rack 7\u{201d}").utf8)),
+      ("a pasted comment", Array("  # “ours”\u{a0}\u{2011} new\n\(text)".utf8)),
       ("a document's marks", Array("---\n\(text)...\n".utf8)),
     ]
   }()
+
+  @Test("No value is rewritten")
+  func values() throws {
+    let root = try read("a: Bob’s rack – left\nb: '“x”'\nc: \"1\\u00a02\"\n")
+    #expect(root?.fields?.map(\.value.text) == ["Bob’s rack – left", "“x”", "1\u{a0}2"])
+    #expect(try read("a: x\u{200d}y")?["a"]?.text == "x\u{200d}y")
+  }
 
   @Test("A file is read the same, whichever editor saved it", arguments: variants)
   func variant(name: String, bytes: [UInt8]) throws {
@@ -84,10 +77,17 @@ private func refusal(_ bytes: [UInt8]) -> String {
       (Array("a: 1\n---\nb: 2\n".utf8), "file:2: a second document"),
       (Array("a: 1\nb: *c\n".utf8), "file:2:4: the alias *c has no anchor"),
       (Array("a: 1\n? [b]\n: 2\n".utf8), "file:2:3: a key must be a text"),
-      (Array("a: \u{201c}b\n".utf8), "file:1:4: the quote \u{201c} is not closed"),
+      (Array("a: “b”\n".utf8), "file:1: “ is a curly quote"),
+      (Array("a: 1\nb: 'x\u{a0}y'\n".utf8), "file:2: this line has U+00A0"),
+      (Array("a: x\u{2011}y\n".utf8), "file:1: this line has U+2011"),
+      (Array("a: x\u{200b}\n".utf8), "file:1: this line has U+200B"),
+      (Array("a:\n  \u{2013} x\n".utf8), "file:2: this line has U+2013"),
+      (Array("# no\u{2028}a: 1\n".utf8), "file:1: this line has U+2028"),
+      (Array("a: 1\rb: 2\r".utf8), "file:1: a line ends with CR alone"),
+      ([0x61, 0, 0x3a, 0], "file:1: a control character"),
       (Array("a: 1\nb: Z".utf8) + [0xfc], "file:2: this is not UTF-8"),
       (Array("a: 1\nb: 2\0\0".utf8), "file:2: a control character"),
-      ([0xff, 0xfe, 0x41], "file: this is broken UTF-16"),
+      ([0xff, 0xfe, 0x41, 0], "file:1: this is not UTF-8"),
       (Array(nested.utf8), "file:1:101: more than 100 lists"),
       (Array(bomb.utf8), "file:4:45: aliases stand for more than 10000 values"),
       ([UInt8](repeating: 35, count: (1 << 20) + 1), "file: it is larger than 1 MiB"),

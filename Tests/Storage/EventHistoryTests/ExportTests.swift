@@ -32,12 +32,17 @@ import Testing
     }
   }
 
-  @Test("A file saved as UTF-16 is refused, and the cause is named")
+  @Test("A file that was saved or copied as text is refused, and the cause is named")
   func saved() throws {
     let bytes = try HistoryBuilder.sample().history.bytes()
-    let saved: [UInt8] = [0xff, 0xfe] + bytes.flatMap { [$0, 0] }
-    let refusal = #expect(throws: HistoryQueryError.self) { try ExportSource(saved, name: "file") }
-    #expect(refusal.map { "\($0)".contains("text editor") } == true)
+    let wide: [UInt8] = [0xff, 0xfe] + bytes.flatMap { [$0, 0] }
+    let windows = bytes.flatMap { (byte: UInt8) -> [UInt8] in byte == 10 ? [13, 10] : [byte] }
+    for saved in [wide, windows, Array("\u{feff}".utf8) + bytes] {
+      let refusal = #expect(throws: HistoryQueryError.self) {
+        try ExportSource(saved, name: "file")
+      }
+      #expect(refusal.map { "\($0)".contains("text editor") } == true)
+    }
   }
 
   @Test("A history can continue as the log of a new owner, with one more entry that follows it")
@@ -228,17 +233,6 @@ import Testing
     let source = try ExportSource(changed, name: "file")
     #expect(source.lastIndex == 9 && source.damage?.lost == 10...history.head)
     #expect(source.damage?.text.contains("event 10 is not as it was written") == true)
-  }
-
-  @Test("A file that was copied as text is fully recovered")
-  func textCopy() throws {
-    let bytes = try HistoryBuilder.sample().history.bytes()
-    let mark: [UInt8] = [0xef, 0xbb, 0xbf]
-    let windows =
-      mark + bytes.flatMap { (byte: UInt8) -> [UInt8] in byte == 10 ? [13, 10] : [byte] }
-    let source = try ExportSource(windows, name: "file")
-    #expect(source.damage != nil && source.damage?.lost == nil)
-    #expect(try EventHistory(source).bytes() == bytes)
   }
 
   @Test("A redacted file folds to the same roles, without any address or reason in it")

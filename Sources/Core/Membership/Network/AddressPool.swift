@@ -26,8 +26,7 @@ package struct AddressPool: Hashable, Sendable {
   }
 
   private static func writtenOut(_ range: String) -> String {
-    let dashes = "-\u{2013}"
-    let ends = range.split(omittingEmptySubsequences: false) { dashes.contains($0) }
+    let ends = range.split(separator: "-", omittingEmptySubsequences: false)
     guard ends.count == 2 else { return range }
     let first = TypedValue.trimmed(ends[0])
     let last = TypedValue.trimmed(ends[1])

@@ -50,11 +50,18 @@ package struct BucketCredentials: Sendable {
 
   let variables: [String: String]
 
-  /// Reads lines as a shell, Docker or AWS's own file has them. No message quotes them.
-  package init(parsing text: String) throws(Failure) {
+  /// Reads the file that `file(salt:)` made.
+  package init(stored bytes: [UInt8]) throws(Failure) {
+    do { variables = try StoredVariables.read(bytes) } catch {
+      throw Failure("backup.credentials\(error)", .damaged)
+    }
+  }
+
+  /// Reads an operator's file. No message quotes it.
+  package init(parsing bytes: [UInt8]) throws(Failure) {
     var variables: [String: String] = [:]
-    let lines: [VariableFile.Variable]
-    do { lines = try VariableFile.parse(text) } catch {
+    let lines: [CredentialFile.Variable]
+    do { lines = try CredentialFile.variables(in: bytes) } catch {
       throw Failure("line \(error.line ?? 1) of the credentials: \(error.reason)", .usage)
     }
     for line in lines {
@@ -76,6 +83,6 @@ package struct BucketCredentials: Sendable {
   /// Returns what the setting's file has. The log has its digest, which the salt keeps from telling
   /// anything.
   package func file(salt: [UInt8]) -> [UInt8] {
-    Array(VariableFile.text(of: variables, comment: hex(salt)).utf8)
+    StoredVariables.file(of: variables, comment: hex(salt))
   }
 }
