@@ -436,10 +436,10 @@ let layers: [Target] = [
       "Controllers", "Datastore", "Distribution", "EtcdAPI", "Hooks", "IngressFeature",
       "KubernetesClient", "KubernetesObjects", "Lifecycle", "LoadBalancerRules", "Membership",
       "NetworkFeature", "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "NotifyFeature", "ObjectHistoryFeature", "Platform", "PodNetwork",
-      "Projections", "Proxy", "Replication", "Schema", "SoftwareFeature", "StorageFeature",
-      "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging", "NIOCore", "NIOHTTP1",
-      "NIOSSL",
+      "NodeRuntime", "NotifyFeature", "ObjectHistoryFeature", "PlainText", "Platform",
+      "PodNetwork", "Projections", "Proxy", "Replication", "Schema", "SoftwareFeature",
+      "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging",
+      "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(

@@ -87,7 +87,7 @@ package enum InitialNodeFiles {
     ]
     if datastore.isFounded { events.append(.datastoreFounded(DatastoreFounded(voters: [node]))) }
     let founding = UInt64(events.count)
-    events += firstEvents(keeping: setup, after: founding).map(Event.setup)
+    events += firstEvents(keeping: setup).map(Event.setup)
     let time = Timestamp.now
     try directory.removeTree(directory.newLog)
     try createLog(
@@ -145,11 +145,9 @@ package enum InitialNodeFiles {
   }
 
   /// The objects depend on the settings: on the ranges, and on the key of the Secrets.
-  private static func firstEvents(keeping setup: KubernetesSetup, after index: UInt64)
-    -> [SetupEvent]
-  {
+  private static func firstEvents(keeping setup: KubernetesSetup) -> [SetupEvent] {
     let users = setup.users.values.sorted { $0.index < $1.index }.map(\.value)
-    return setup.settingEvents(after: index) + users.map(SetupEvent.userAdded)
+    return [setup.settingsEvent].compactMap(\.self) + users.map(SetupEvent.userAdded)
   }
 
   /// Returns the record of a cluster's first node.

@@ -21,27 +21,17 @@ struct NodeProvisioner: NodeOperation {
 
   private var store: ProgramStore { ProgramStore(directory) }
 
-  /// Kubernetes's own values for these make an application wait.
-  private static let firstFlags = [
-    // With 30, a controller manager takes five seconds to start its controllers.
-    "kube-controller-manager.kube-api-burst": "200",
-    // A dead machine changes several EndpointSlices, and all but the first would wait a second.
-    "kube-proxy.iptables-min-sync-period": "250ms",
-    // At 85 %, where the collection of images would begin, the node takes no pods for five minutes.
-    "kubelet.image-gc-high-threshold": "75", "kubelet.image-gc-low-threshold": "70",
-  ]
-
-  /// Returns the table's values for a new cluster, and its programs if muster has fetched them.
-  /// An add-on that this machine cannot run begins as off.
-  func firstSettings(of cluster: Cluster) async throws -> [String: String] {
-    let set = settings.hasManagedPrograms ? try store.current : nil
-    var values = SettingTable.newValues(for: cluster, hasPrograms: set != nil)
-    guard let set else { return values }
+  /// Returns the defaults, and the cluster's programs if muster has fetched them. An add-on begins
+  /// as off if this machine cannot run it, or if the operator brings the programs.
+  func firstSettings() async throws -> [String: String] {
+    var values = SettingTable.defaults
+    guard settings.hasManagedPrograms, let set = try store.current else {
+      for addOn in [AddOn.network, .dns, .storage] { values[addOn.rawValue] = "off" }
+      return values
+    }
     values[SettingKey.programs] = set.description
-    values.merge(Self.firstFlags) { $1 }
-    if !settings.address.isLoopback,
-      SettingTable.rows.cniPlugins.definition.obstacle(in: cluster) == nil
-    {
+    values[SettingKey.pins] = Version.program
+    if !settings.address.isLoopback {
       values[SettingKey.cniPlugins] = try store.plugins?.description
     }
     if try await !canConnectPods(with: set) {

@@ -65,15 +65,7 @@ package struct SettingsInstaller: NodeOperation {
       guard let member = file.nodeID.flatMap(cluster.node) else { throw APIError.noLog }
       return NodeSettings(of: member, in: cluster)
     }
-    let own: NodeSettings
-    do {
-      own = try await worker.ask(API.nodeSettings)
-    } catch {
-      // Release 0.2.0 has no such route, and then no node has settings.
-      let nodes = try await worker.ask(API.nodes.with(.format, "json"), as: NodeVersions.self)
-      guard nodes.hasEarlierControlPlane else { throw error }
-      return NodeSettings()
-    }
+    let own = try await worker.ask(API.nodeSettings)
     for digest in own.files where files.read(digest) == nil {
       try files.store(try await worker.ask(API.settingFile.of("\(digest)")))
     }
@@ -129,15 +121,13 @@ package struct SettingsInstaller: NodeOperation {
     if let why = ranges.problem(beside: hosts) ?? ranges.overlap(with: networks) {
       throw Failure("\(why). Give the agent another --pod-range or --service-range")
     }
-    var values = try await NodeProvisioner(agent).firstSettings(of: cluster)
+    var values = try await NodeProvisioner(agent).firstSettings()
     values.merge(try self.values(with: ranges)) { _, own in own }
     values[SettingKey.domain] =
       chosen[SettingKey.domain] ?? directory.ownFlag("cluster-domain", of: .kubelet)
-    // Beside nodes of release 0.2.0, Kubernetes begins as it does there.
-    if let refusal = try await outdated(values) {
-      let allHaveSettings = cluster.controlPlane.allSatisfy(\.record.reported.hasSettings)
-      if chosen.isEmpty, !allHaveSettings { return }
-      throw refusal
+    // A server of the last release would refuse the key.
+    if SettingTable.rows.pins.definition.obstacle(in: cluster) != nil {
+      values[SettingKey.pins] = nil
     }
     if values[SettingKey.ownEncryption] == nil {
       values[SettingKey.secretsKey] = try files.storeNewSecretsKey()
@@ -152,7 +142,6 @@ package struct SettingsInstaller: NodeOperation {
       return true
     }
     guard let supervisor = agent.supervisor.value, await supervisor.hasSettledAPIServer,
-      try await outdated([:]) == nil,
       let pods = await supervisor.flag("cluster-cidr", of: .controllers),
       let services = await supervisor.flag("service-cluster-ip-range", of: .apiserver),
       case let ranges = ClusterRanges(pods: pods, services: services, isIPv6: false),
@@ -170,12 +159,6 @@ package struct SettingsInstaller: NodeOperation {
       values[SettingKey.ownEncryption] = try files.store(try SettingFiles.content(of: path))
     }
     return values
-  }
-
-  private func outdated(_ values: [String: String]) async throws -> Refusal? {
-    let command = Command.setUp(.settingsRecorded(Setting.list(values)))
-    return try await agent.controlPlane("record settings").driver.outdated(
-      Request(id: .generate(), command: command, actor: settings.name))
   }
 
   private func record(_ values: [String: String]) async throws {
@@ -203,18 +186,5 @@ package struct SettingsInstaller: NodeOperation {
         try await Task.sleep(for: .milliseconds(200))
       }
     }
-  }
-}
-
-/// What a worker reads of `muster nodes -o json`.
-private struct NodeVersions: Decodable {
-  struct Row: Decodable {
-    var role: String
-    var version: String
-  }
-  var nodes: [Row]
-
-  var hasEarlierControlPlane: Bool {
-    nodes.contains { $0.role != "worker" && !NodeVersion(field: $0.version).hasSettings }
   }
 }

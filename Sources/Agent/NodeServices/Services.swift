@@ -172,7 +172,7 @@ package struct Services: Sendable {
       agent.file.nodeID.map { PeerRecorder(ownID: $0, log: node, directory: agent.directory) },
       rolloutDriver(node),
       WorkloadWatch(log: node, check: WorkloadCheck(agent).alert),
-    ]
+    ] + upgradeKeepers(of: node)
   }
 
   /// For as long as a worker runs.

@@ -2,6 +2,7 @@ package import ControllerKit
 package import KubernetesObjects
 import Membership
 import PlainText
+import Projections
 
 /// How far the pods of an add-on follow its DaemonSet.
 package struct AddOnPods {
@@ -14,6 +15,8 @@ package struct AddOnPods {
   package let ready: [Manifest<Kinds.Pod>]
   /// Why such a pod does not run; nil unless one has failed.
   package let failure: String?
+  /// The image that such a pod cannot pull.
+  private let missingImage: String?
 
   /// Returns nil while the pods are not known.
   /// - Parameter isWritten: whether the DaemonSet has the fields that muster wants.
@@ -42,6 +45,8 @@ package struct AddOnPods {
         && pod.body["status"]["containerStatuses"].elements.contains { $0["ready"] == true }
     }
     hasCurrent = states.contains { $0["ready"] == true } || isWritten && hasReady && isSettled
+    missingImage =
+      states.first { $0["state"]["waiting"]["reason"] == "ImagePullBackOff" }?["image"].text
     failure = states.first { Self.failures.contains($0["state"]["waiting"]["reason"].text) }.map {
       state in
       let output = state["lastState"]["terminated"]["message"].text.split(separator: "\n").last
@@ -63,6 +68,12 @@ package struct AddOnPods {
     guard let failure else {
       return .restarts(objects.alert("no new pod of \(title) is ready", pass))
     }
-    return .rejects(objects.alert("the new pods of \(title) fail: \(failure)", pass))
+    var alert = objects.alert("the new pods of \(title) fail: \(failure)", pass)
+    if let missingImage {
+      alert.fix =
+        "add \(escapedForDisplay(missingImage)) to your registry mirror, or save it to a file "
+        + "and run: muster images import FILE"
+    }
+    return .rejects(alert)
   }
 }

@@ -14,7 +14,7 @@ package struct SettingList: Encodable, Sendable {
   /// Lists the policy, and the settings of Kubernetes once they are recorded.
   package init(_ cluster: Cluster) {
     let setup = cluster.setup
-    settings = setup.settings.mapValues(\.value)
+    settings = setup.settings.mapValues(\.value).filter { SettingTable.removed[$0.key] == nil }
     for row in SettingTable.policy { settings[row.definition.name] = row.value(cluster.policy) }
     if setup.since != nil {
       for row in SettingTable.recorded { settings[row.name] = setup.value(of: row) }

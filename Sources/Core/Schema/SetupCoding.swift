@@ -204,10 +204,6 @@ extension PackedWriter {
       events.append((record.index, .notified(record.value)))
     }
     put(setup.since) { $0.put($1) }
-    put(setup.firstSettings.sorted { $0.key < $1.key }) { out, setting in
-      out.put(setting.key)
-      out.put(setting.value)
-    }
     put(setup.ancestors) { out, ancestor in
       out.put(ancestor.id.rawValue)
       out.put(ancestor.lastIndex)
@@ -227,10 +223,6 @@ extension PackedReader {
   mutating func setup() throws(MalformedData) -> KubernetesSetup {
     var setup = KubernetesSetup()
     setup.since = try flag() ? try number() : nil
-    for _ in 0..<(try count()) {
-      let key = try text()
-      setup.firstSettings[key] = try text()
-    }
     for _ in 0..<(try count()) {
       setup.ancestors.append(
         Ancestor(ClusterID(try number()), upTo: try number(), at: try time(), goesOn: try flag()))

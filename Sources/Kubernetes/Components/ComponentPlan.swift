@@ -51,7 +51,7 @@ struct ComponentPlan: Sendable {
     flags = own.overridden(by: chosen)
     if component == .apiserver { keepRestrictions() }
     if component == .kubelet { addMarks() }
-    if let addressShortage, addressShortage.isLimited {
+    if let addressShortage {
       flags = flags.overridden(by: [AddressShortage.flag: "\(addressShortage.addresses)"])
     }
   }
@@ -78,8 +78,8 @@ struct ComponentPlan: Sendable {
 
   /// Returns where a flag comes from.
   func origin(of name: String) -> String {
-    if name == AddressShortage.flag, addressShortage?.isLimited == true {
-      return "setting \(SettingTable.rows.limitsPods.name)"
+    if name == AddressShortage.flag, addressShortage != nil {
+      return "setting \(SettingKey.podRange)"
     }
     let key = SettingKey.behind(name, of: component)
     return overrides.has(name)
@@ -216,7 +216,7 @@ struct ComponentPlan: Sendable {
     if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) {
       // Pods cannot reach a resolver on the node's loopback address.
       _ = use(.resolver)
-    } else if !machine.wildcards.isEmpty, settings[SettingTable.rows.skipsWildcards.name] == "on" {
+    } else if !machine.wildcards.isEmpty {
       _ = use(.filteredResolver)
     }
     // Another configuration lacks the certificates for calls from API servers.
@@ -354,8 +354,7 @@ struct ComponentPlan: Sendable {
   /// Variables for its process, like `GOGC=40`. The API server's heap is the largest on a server,
   /// and Go lets a heap double before it collects.
   var environment: [String] {
-    let savesMemory = settings[SettingTable.rows.savesMemory.name] == "on"
-    return component == .apiserver && savesMemory && machine.isSmall ? ["GOGC=40"] : []
+    component == .apiserver && machine.isSmall ? ["GOGC=40"] : []
   }
 
   /// The socket that the kubelet's configuration names.

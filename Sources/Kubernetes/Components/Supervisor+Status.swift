@@ -37,7 +37,7 @@ extension Supervisor {
     answer.troubles = troubles.compactMap(\.self)
     answer.notes = [
       rules.kubelet.note(on: self), rules.coreDNS.note(on: self), rules.containerd.note(on: self),
-      rules.kubelet.searchNote(on: self), rules.kubelet.addressNote(on: self),
+      rules.kubelet.searchNote(on: self),
     ].compactMap(\.self)
     return answer
   }

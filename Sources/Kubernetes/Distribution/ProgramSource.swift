@@ -26,7 +26,11 @@ package struct ProgramSource: Sendable {
   var isNamed: Bool { !text.isEmpty }
   var isDirectory: Bool { text.hasPrefix("/") }
   /// Whether it is a directory with the programs themselves.
-  var isUnpacked: Bool { isDirectory && Self.isFile(text + "/kubelet") }
+  var isUnpacked: Bool { Self.isUnpacked(text) }
+
+  static func isUnpacked(_ source: String) -> Bool {
+    source.hasPrefix("/") && isFile(source + "/kubelet")
+  }
 
   /// - Parameter given: a mirror or a directory; empty for the projects' servers.
   package init(_ given: String, into store: ProgramStore) throws {

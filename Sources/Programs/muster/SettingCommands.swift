@@ -72,7 +72,7 @@ struct SetCommand: AsyncParsableCommand {
 
 struct UnsetCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "unset", abstract: "Give settings the defaults that the cluster began with.",
+    commandName: "unset", abstract: "Give settings their defaults.",
     discussion: """
       Examples:
 

@@ -16,14 +16,10 @@ import Testing
     return VoidFlags.notes(about: [Setting(key, value)], in: setup(values))
   }
 
-  @Test("More pods than addresses have no effect in a new cluster, and are a warning in an old one")
+  @Test("More pods than addresses have no effect")
   func maxPods() {
-    let limited = ["limit-pods": "on"]
-    #expect(notes("kubelet.max-pods", "253", with: limited) == [])
-    #expect(
-      notes("kubelet.max-pods", "254", with: limited).joined().contains("no effect above 253"))
-    #expect(notes("kubelet.max-pods", "254").joined().hasSuffix("muster set limit-pods=on"))
-    #expect(notes("limit-pods", "on", with: ["pod-range": "10.244.0.0/24"]) == [])
+    #expect(notes("kubelet.max-pods", "253") == [])
+    #expect(notes("kubelet.max-pods", "254").joined().contains("no effect above 253"))
   }
 
   @Test("The flags of Kubernetes's allocator have no effect only with muster's network")
@@ -36,11 +32,14 @@ import Testing
   @Test("A reset names what an operator has set, and not what a new cluster gets again")
   func reset() {
     let first = [
-      "dns": "on", "failover": "on", "kube-scheduler.v": "1", "pod-range": "10.244.0.0/16",
-      "cluster-domain": "shop.local", "registry.restored.example": "http://mirror",
+      "network": "off", "pod-range": "10.244.0.0/16", "cluster-domain": "shop.local",
+      "registry.restored.example": "http://mirror",
     ]
-    var changed = setup(first.merging(["dns": "off", "api-names": "k8s.example"]) { $1 })
-    changed.firstSettings = first
+    var changed = setup(SettingTable.defaults.merging(first) { $1 })
+    changed.since = 1
+    for (key, value) in ["dns": "off", "api-names": "k8s.example"] {
+      changed.settings[key] = .init(value, at: 2)
+    }
     #expect(
       LeaveRules.settingsLostInReset(changed, options: ["cluster-domain": "shop.local"])
         == ["api-names", "dns", "registry.restored.example"])

@@ -41,34 +41,77 @@ extension ClusterHarness {
 
   fileprivate var renamed: ClusterHarness {
     var next = Self.formed()
-    for event in cluster.setup.settingEvents(after: next.cluster.lastIndex) {
-      next.append(.setup(event))
-    }
+    if let event = cluster.setup.settingsEvent { next.append(.setup(event)) }
     return next
   }
 }
 
 @Suite struct SettingDefaultTests {
+  /// What clusters of earlier releases began with.
+  private static let beginnings: [[String: String]] = [
+    [:], ["hardening": "on", "failover": "on", "load-balancer": "on"],
+    ["network": "on", "dns": "off", "history": "off", "load-balancer-pool": "10.0.9.1"],
+    SettingTable.defaults,
+  ]
+
   @Test(
-    "unset returns to the cluster's first values, also after a restore or a new name",
-    arguments: [
-      [:], ["hardening": "on", "failover": "on", "load-balancer": "on"],
-      ["network": "on", "dns": "off", "cluster-domain": "edge.internal"],
-    ] as [[String: String]])
+    "unset gives every cluster the same default, also after a restore or a new name",
+    arguments: beginnings)
   func unsetReturns(first: [String: String]) throws {
     let changes = [
-      "network": "tunnel", "dns": "on", "hardening": "off", "failover": "on",
+      "network": "tunnel", "dns": "off", "hardening": "off", "ingress": "on",
       "load-balancer": "off", "cluster-domain": "other", "api-names": "a", "kubelet.v": "2",
     ]
     var changed = try ClusterHarness.beginning(with: first)
-    let before = changed.values
     try changed.rollOut(Setting.list(changes))
     for var harness in [changed, changed.restored, changed.renamed, changed.renamed.renamed] {
-      #expect(harness.cluster.setup.settings.mapValues(\.value) == changes)
+      #expect(harness.values == changed.values)
       try harness.unset(Array(changes.keys))
-      #expect(harness.values == before)
-      #expect(harness.cluster.setup["kubelet.v"] == nil)
-      #expect(harness.cluster.setup.expected(.dns) == "off", "the leader removes the objects")
+      for key in changes.keys {
+        #expect(harness.cluster.setup[key] == SettingTable.definition(of: key)?.defaultValue)
+      }
+    }
+  }
+
+  @Test(
+    "One rollout brings the defaults. It changes nothing that is set, and starts no rival",
+    arguments: beginnings)
+  func missingDefaults(first: [String: String]) throws {
+    var harness = try ClusterHarness.beginning(with: first)
+    let before = harness.cluster.setup
+    if !before.missingDefaults.isEmpty { try harness.rollOut(before.missingDefaults) }
+    let after = harness.cluster.setup
+    #expect(after.missingDefaults == [])
+    for (key, usual) in SettingTable.defaults {
+      let row = try #require(SettingTable.definition(of: key))
+      let isKept = SettingTable.jobsOfOthers.contains(key)
+      #expect(after[key] == first[key] ?? (isKept ? before.value(of: row) : usual), "\(key)")
+    }
+  }
+
+  @Test("A default flag comes neither beside an operator's partner flag, nor again after unset")
+  func defaultFlags() throws {
+    let (high, low) = ("kubelet.image-gc-high-threshold", "kubelet.image-gc-low-threshold")
+    var harness = try ClusterHarness.beginning(with: [high: "60"])
+    #expect(!harness.cluster.setup.missingDefaults.contains { $0.key == low })
+    for own in [high, "kubelet.config"] {
+      harness = try ClusterHarness.beginning(with: [:])
+      try harness.submit(.setUp(.flagsReported(NodeID(1), [Setting(own, "0a1b")])))
+      #expect(!harness.cluster.setup.missingDefaults.contains { [high, low].contains($0.key) })
+    }
+    harness = try ClusterHarness.beginning(with: SettingTable.defaults)
+    try harness.unset([high, low])
+    #expect(harness.cluster.setup.missingDefaults == [])
+  }
+
+  @Test("A setting that is gone does not disturb an old log, and cannot be set")
+  func removed() throws {
+    for key in SettingTable.removed.keys {
+      var harness = ClusterHarness.formed()
+      harness.append(.setup(.settingsRecorded([Setting(key, "off")])))
+      try harness.rollOut(harness.cluster.setup.missingDefaults)
+      #expect(harness.renamed.values == harness.values)
+      #expect(throws: Refusal.self) { try harness.rollOut([Setting(key, "on")]) }
     }
   }
 
@@ -97,16 +140,13 @@ extension ClusterHarness {
   func laterRows() throws {
     var harness = try ClusterHarness.beginning(with: [:])
     try harness.join(2, .worker)
-    try harness.report("0.3.0", on: 1)
-    try harness.report("0.3.0+kubelet.1.34.3", on: 2)
-    for row in SettingTable.recorded where row.since != "0.3.0" {
-      #expect(SettingTable.newValues(for: harness.cluster, hasPrograms: true)[row.name] == nil)
-      #expect(throws: Refusal.self) { try harness.unset([row.name]) }
-    }
+    try harness.report("0.7.0", on: 1)
+    try harness.report("0.7.0+kubelet.1.34.3", on: 2)
     var row = SettingRow("later", .onOff, since: "0.10.0", help: "").definition
     #expect(row.obstacle(in: harness.cluster)?.contains("on n1.") == true)
     try harness.report("0.10.0", on: 1)
     #expect(row.obstacle(in: harness.cluster) == nil)
+    #expect(!harness.cluster.isUpgraded(to: "0.10.0"))
     row.restarts = [.kubelet]
     #expect(row.obstacle(in: harness.cluster)?.contains("on n2.") == true)
   }

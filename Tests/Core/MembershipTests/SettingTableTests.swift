@@ -4,90 +4,18 @@ import PlainText
 import Testing
 
 @Suite struct SettingTableTests {
-  /// The settings of release 0.3.0: their values while the log has none, and their components.
-  private static let rowsOfThirdRelease = """
-    api-address - kube-apiserver
-    api-names - kube-apiserver
-    cluster-domain cluster.local kube-apiserver coredns kubelet
-    dns off coredns kubelet
-    dns.zones - coredns
-    failover off kubelet
-    hardening off kube-apiserver kubelet
-    hostpath-storage off
-    load-balancer off
-    load-balancer-pool -
-    network off kube-controller-manager kubelet
-    pod-range - kube-controller-manager kube-proxy coredns kubelet
-    programs -
-    secrets.key - kube-apiserver
-    secrets.next-key - kube-apiserver
-    secrets.previous-key - kube-apiserver
-    service-range - kube-apiserver kube-controller-manager coredns kubelet
-    """
-  /// The rows of the settings that release 0.4.0 adds.
-  private static let rowsOfFourthRelease = """
-    backup.credentials -
-    backup.every 1h
-    backup.key -
-    backup.to -
-    cni-plugins - containerd
-    history off
-    ingress off
-    metrics-server off
-    network-policy off kubelet
-    pod-mtu - kubelet
-    probes off kubelet
-    trash-gives-way off
-    """
-  /// The rows of the settings that release 0.5.0 adds.
-  private static let rowsOfFifthRelease = """
-    acme.ca -
-    acme.credentials -
-    acme.directory -
-    acme.dns -
-    acme.email -
-    acme.resolvers -
-    backup.keep 24,24h,7d,8w
-    dedicated-servers off
-    dns.clients - coredns
-    ingress.guard off
-    ingress.nodes -
-    """
-  /// The rows of release 0.6.0.
-  private static let rowsOfSixthRelease = """
-    acme.shared-hosts -
-    dns.skip-wildcards off kubelet
-    save-memory off kube-apiserver
-    """
-
-  @Test(
-    "The rows of a release mean what they mean there, and no other row claims that release",
-    arguments: [
-      ("0.3.0", rowsOfThirdRelease), ("0.4.0", rowsOfFourthRelease), ("0.5.0", rowsOfFifthRelease),
-      ("0.6.0", rowsOfSixthRelease),
-    ])
-  func releasedRows(release: String, rows: String) {
-    let lines = SettingTable.recorded.filter { $0.since == release }.map { row in
-      ([row.name, row.older ?? "-"] + row.restarts.map(\.rawValue)).joined(separator: " ")
-    }
-    let differences = Set(lines).symmetricDifference(rows.split(separator: "\n").map(String.init))
-    #expect(differences == [], "a new row's `since` is the release that muster --version prints")
-  }
-
   @Test("Each row has a name of its own, and defaults that the log accepts")
   func wellFormed() {
     for row in SettingTable.recorded {
       #expect(SettingTable.named.count { $0.name == row.name } == 1)
       #expect(SettingKey.flag(row.name) == nil && !row.name.hasPrefix(SettingKey.registry))
-      #expect(!NodeVersion(row.since).precedes(SettingDefinition.firstRelease))
-      for value in [row.new, row.older] {
-        #expect(SettingKey.problem(Setting(row.name, value)) == nil)
-      }
+      #expect(SettingTable.removed[row.name] == nil, "an old log has another meaning for it")
+      #expect(SettingKey.problem(Setting(row.name, row.defaultValue)) == nil)
     }
   }
 
   @Test(
-    "A typed value gets the spelling of release 0.3.0, and the log takes no other",
+    "A typed value gets one spelling, and the log takes no other",
     arguments: [
       ("failover", "true", "on"), ("dns", "yes", "on"), ("hardening", "OFF", "off"),
       ("network", "Tunnel", "tunnel"), ("network", "False", "off"),
@@ -145,8 +73,8 @@ import Testing
       .split(separator: "\n\n").map(String.init)
     let place = try #require(paragraphs.firstIndex { $0.hasPrefix("| Setting |") })
     let header = [
-      "| Setting | Meaning | Value | New cluster | Older cluster | Restarts |",
-      "|---|---|---|---|---|---|",
+      "| Setting | Meaning | Value | Default | Restarts |",
+      "|---|---|---|---|---|",
     ]
     let table = (header + SettingTable.all.map(line)).joined(separator: "\n")
     if ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] == "1" {
@@ -160,13 +88,9 @@ import Testing
   private func line(for row: SettingDefinition) -> String {
     let name = row.page.map { "[`\(row.name)`](../\($0))" } ?? "`\(row.name)`"
     let value = row.setBy.map { "set by `\($0)`" } ?? row.syntax.summary
-    var older = row.older ?? ""
-    var new = row.new ?? older
-    if row.needsPrograms { new += " after `muster init`" }
-    if let other = row.impliedBy { older += "; on with `\(other)`" }
     var restarts = row.restarts.map(\.rawValue).joined(separator: ", ")
     if row.name == "COMPONENT.FLAG" { restarts = "that component" }
     if row.setBy != nil { restarts = "" }
-    return "| \(name) | \(row.help) | \(value) | \(new) | \(older) | \(restarts) |"
+    return "| \(name) | \(row.help) | \(value) | \(row.defaultValue ?? "") | \(restarts) |"
   }
 }

@@ -95,7 +95,6 @@ struct CheckpointTests {
     var setup = KubernetesSetup()
     setup.since = 3
     setup.settings = ["a": .init("1", at: 3), "b": .init("", at: 5)]
-    setup.firstSettings = ["a": "1", "c": "2"]
     setup.rollout = Rollout(Samples.plan, at: 7)
     setup.rollout?.position = Samples.position
     setup.rollout?.positionIndex = 9

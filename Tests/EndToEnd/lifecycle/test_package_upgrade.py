@@ -1,7 +1,8 @@
 """A cluster of an earlier release gets a new package node by node, as the manual's page Upgrades says.
 
-It runs an application with a volume and a LoadBalancer. Afterwards every agent runs the new version, no pod
-or container has restarted, the address serves, the data is there, and a backup of the earlier release restores.
+It runs an application with a volume and a LoadBalancer, and none of its requests fails. Afterwards every agent
+runs the new version, no pod or container has restarted, the address serves, the data is there, and a backup of
+the earlier release restores.
 """
 
 import secrets
@@ -16,6 +17,7 @@ from support.addresses import balanced, ingress
 from support.checks import expect, require
 from support.nodes import METRICS
 from support.packages import last_release_package
+from support.traffic import KINDS, Traffic
 
 ADDRESS = "10.0.0.200"
 
@@ -67,6 +69,22 @@ def upgrade(cluster: Cluster, package: Path) -> None:
         machine.shell("muster status --wait-available")
         expect_version(machine, version_of(package))
         expect_page()
+    expect("the new release has looked at the programs", first, "muster get pins", version_of(package))
+
+
+def upgrade_under_traffic(cluster: Cluster, package: Path) -> None:
+    """A node's proxy to the API is part of its agent, so it is away while that restarts. It is only reported."""
+    traffic = Traffic(cluster.machines, cluster.machines[0])
+    try:
+        upgrade(cluster, package)
+    finally:
+        requests = traffic.stop()
+    for kind in KINDS:
+        own = [each for each in requests if each.kind == kind]
+        failed = [each for each in own if each.error]
+        print(f"{kind}: {len(failed)} of {len(own)} requests failed")
+        if kind != "proxy":
+            require(f"no request of the kind {kind} fails {failed}", bool(own) and not failed)
 
 
 @pytest.mark.usefixtures("lab")
@@ -82,7 +100,7 @@ def test_package_upgrade(package: Path) -> None:
     deploy(cluster)
     before = containers(cluster)
 
-    upgrade(cluster, new)
+    upgrade_under_traffic(cluster, new)
     require("the Service has kept its address", ingress(first)["public"] == [ADDRESS])
     first.shell("muster kubectl delete service public")
     cluster.wait_until_whole(first, more_pods=1, more_endpoints=1)

@@ -50,10 +50,28 @@ extension Program.ReleaseTests {
     }
   }
 
+  /// Waits until the leader has given the cluster today's defaults. What was set has stayed.
+  func checkDefaults(on node: Node) async throws {
+    let usual = [
+      "network-policy": "on", "probes": "on", "ingress.guard": "on", "history": "7d,1GiB",
+      "kubelet.image-gc-high-threshold": "75",
+    ]
+    try await eventually("the cluster has today's defaults", within: .seconds(120)) {
+      let facts = try await node.facts()
+      return usual.allSatisfy { facts["settings.\($0.key)"] == $0.value }
+    }
+    let facts = try await node.facts()
+    #expect(facts["settings.network"] == "off" && facts["settings.dns"] == "off")
+    #expect(facts["settings.kubelet.max-pods"] == "200")
+    let shown = try await node.succeed("get")
+    #expect(!shown.contains("limit-pods") && !shown.contains("save-memory"), "\(shown)")
+  }
+
   /// Restarts a node with stand-ins, and checks that they get the settings, the file and the key.
   func checkComponents(
     _ recording: ReleaseRecording, on node: Node, in sandbox: Sandbox
   ) async throws {
+    try await checkDefaults(on: node)
     try #require(try await node.stop() == 0)
     let release = try recording.text("kubernetes.txt").trimmingCharacters(in: .newlines)
     node.flags = ["--kubernetes", try sandbox.standIns(release)]

@@ -18,17 +18,14 @@ import Testing
   }
 
   @Test(
-    "With limit-pods, a kubelet offers no more pods than it has addresses, whatever its flags say",
+    "A kubelet offers no more pods than it has addresses, whatever its flags say",
     arguments: [
       ("10.244.0.0/24", nil, "13"), ("10.244.0.0/24", "10", "10"), ("10.244.0.0/16", nil, nil),
       ("10.244.0.0/16", "500", "253"), ("10.244.0.0/22,fd00:10:244::/56", nil, "61"),
     ] as [(String, String?, String?)])
   func podLimit(range: String, chosen: String?, offered: String?) {
-    var settings = ["network": "on", "pod-range": range, "limit-pods": "on"]
+    let settings = ["network": "on", "pod-range": range]
     #expect(plan(.kubelet, settings, own: ["max-pods": chosen]).flags["max-pods"] == offered)
-    settings["limit-pods"] = nil
-    let old = plan(.kubelet, settings, own: ["max-pods": chosen])
-    #expect(old.flags["max-pods"] == chosen && (old.addressShortage == nil) == (chosen == offered))
   }
 
   @Test(

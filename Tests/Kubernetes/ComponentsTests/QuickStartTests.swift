@@ -57,21 +57,16 @@ struct QuickStartTests {
     }
   }
 
-  @Test("Only the API server of a small machine in a new cluster keeps a smaller heap")
-  func smallHeap() {
-    func environment(of component: Component, kibibytes: Int, _ settings: [String: String])
-      -> [String]
-    {
+  @Test("Only the API server of a small machine keeps a smaller heap")
+  func heap() {
+    func environment(of component: Component, kibibytes: Int) -> [String] {
       var machine = MachineFacts()
       machine.read { $0 == "/proc/meminfo" ? "MemTotal:        \(kibibytes) kB\n" : "" }
-      let plan = ComponentPlan(
-        component, on: .temporary(), settings: settings, overrides: [:], machine: machine)
-      return plan.environment
+      return ComponentPlan(component, on: .temporary(), overrides: [:], machine: machine)
+        .environment
     }
-    let new = ["save-memory": "on"]
-    #expect(environment(of: .apiserver, kibibytes: 1_890_000, new) == ["GOGC=40"])
-    #expect(environment(of: .apiserver, kibibytes: 3_880_000, new).isEmpty)
-    #expect(environment(of: .apiserver, kibibytes: 1_890_000, [:]).isEmpty)
-    #expect(environment(of: .kubelet, kibibytes: 1_890_000, new).isEmpty)
+    #expect(environment(of: .apiserver, kibibytes: 1_890_000) == ["GOGC=40"])
+    #expect(environment(of: .apiserver, kibibytes: 3_880_000).isEmpty)
+    #expect(environment(of: .kubelet, kibibytes: 1_890_000).isEmpty)
   }
 }

@@ -78,17 +78,11 @@ struct SearchDomainTests {
     #expect(!isDenied(code: serverFailure, records: 0) && !isDenied(code: refused, records: 0))
   }
 
-  @Test("The kubelet gets muster's file only with the setting, and only if there is a wildcard")
-  func kubelet() {
-    for (value, wildcards, isUsed) in [
-      ("on", ["lan"], true), ("on", [], false), ("off", ["lan"], false),
-    ] {
-      var machine = facts()
-      machine.wildcards = wildcards
-      let plan = ComponentPlan(
-        .kubelet, on: .temporary(), settings: ["dns.skip-wildcards": value], overrides: [:],
-        machine: machine)
-      #expect(plan.files.contains(.filteredResolver) == isUsed)
-    }
+  @Test("The kubelet gets muster's file only if there is a wildcard", arguments: [["lan"], []])
+  func kubelet(wildcards: [String]) {
+    var machine = facts()
+    machine.wildcards = wildcards
+    let plan = ComponentPlan(.kubelet, on: .temporary(), overrides: [:], machine: machine)
+    #expect(plan.files.contains(.filteredResolver) == !wildcards.isEmpty)
   }
 }

@@ -80,10 +80,10 @@ enum LeaveRules {
   static func settingsLostInReset(_ setup: KubernetesSetup, options: [String: String]) -> [String] {
     setup.settings.filter { key, setting in
       guard let row = SettingTable.definition(of: key), row.setBy == nil else { return false }
-      // A restored cluster has all of the old one's settings among its first.
-      let mayBeOwn = row.new != nil || SettingKey.flag(key) != nil || key == SettingKey.cniPlugins
-      let first = mayBeOwn ? setup.firstSettings[key] : nil
-      return setting.value != options[key] ?? first ?? row.older
+      // The first settings also say what muster found that the machine can run.
+      let isFound = SettingTable.jobsOfOthers + [SettingKey.cniPlugins, "kube-proxy.proxy-mode"]
+      if setting.index == setup.since, isFound.contains(key) { return false }
+      return setting.value != options[key] ?? SettingTable.defaults[key] ?? row.defaultValue
     }.keys.sorted()
   }
 }

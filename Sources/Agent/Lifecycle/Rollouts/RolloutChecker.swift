@@ -21,18 +21,25 @@ struct RolloutChecker {
     try await requireAcceptable(plan, in: cluster)
     var notes = try await node.checkFeatures(for: plan, in: cluster)
 
-    let members = RolloutRules.asked(about: plan, in: cluster)
-    let results = await members.mapConcurrently(atMost: 16) {
-      await ask($0, about: plan, withFiles: withFiles)
-    }
-    let answers = zip(members, results).map { RolloutRules.Answer(member: $0, result: $1) }
-    let verdict = try RolloutRules.judge(answers, about: plan, in: cluster)
+    let verdict = try await askNodes(about: plan, in: cluster, withFiles: withFiles)
     notes += verdict.notes
 
     if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
     let drained = RolloutRules.drained(by: plan, upgradingTo: verdict.release, in: cluster)
     notes += await node.drainWarnings(about: drained).map { "note: \($0)" }
     return notes + RolloutRules.notes(about: plan, in: cluster)
+  }
+
+  /// Throws unless every node agrees, or is away and may be left out.
+  func askNodes(about plan: RolloutPlan, in cluster: Cluster, withFiles: Bool) async throws
+    -> RolloutRules.Verdict
+  {
+    let members = RolloutRules.asked(about: plan, in: cluster)
+    let results = await members.mapConcurrently(atMost: 16) {
+      await ask($0, about: plan, withFiles: withFiles)
+    }
+    let answers = zip(members, results).map { RolloutRules.Answer(member: $0, result: $1) }
+    return try RolloutRules.judge(answers, about: plan, in: cluster)
   }
 
   /// Throws if the log would not take the plan.

@@ -62,8 +62,8 @@ enum RolloutMessages {
 
   static let nothingToChange = ProgressLine(output: "The cluster has these settings already.")
 
-  static func firstValue(_ change: Setting) -> ProgressLine {
-    ProgressLine(progress: "the cluster began with \(change.key)=\(change.summary)")
+  static func defaultValue(_ change: Setting) -> ProgressLine {
+    ProgressLine(progress: "the default is \(change.key)=\(change.summary)")
   }
 
   static func leftOut(_ member: Member, _ error: APIError) -> String {

@@ -1,5 +1,5 @@
 package import AgentAPI
-import Membership
+package import Membership
 import Platform
 
 /// The steps of `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. They check, append one
@@ -66,6 +66,16 @@ package struct RolloutOperation: Sendable {
     try await begin(firstStage(with: node.storeNewSecretsKey()), actor: actor, reason: reason)
   }
 
+  /// Begins a rollout that follows from an upgrade of muster. The nodes have to agree, but nobody
+  /// is there to answer a feature's question.
+  package func beginAfterUpgrade(_ plan: RolloutPlan, actor: String, reason: String) async throws {
+    if !plan.components.isEmpty {
+      let cluster = try await node.confirmedCluster(to: "change all nodes")
+      _ = try await checker.askNodes(about: plan, in: cluster, withFiles: true)
+    }
+    try await node.append(.rolloutBegun(plan), actor: actor, reason: reason)
+  }
+
   // MARK: A new rollout
 
   /// Returns the plan that a command stands for; nil if it would change nothing.
@@ -75,7 +85,7 @@ package struct RolloutOperation: Sendable {
     if typed.task == .upgrade { return await withDirectory(typed) }
     guard typed.task == .set else { return typed }
     let (plan, defaults) = try RolloutRules.effective(typed.withIngress(in: setup), in: setup)
-    for change in defaults { report(RolloutMessages.firstValue(change)) }
+    for change in defaults { report(RolloutMessages.defaultValue(change)) }
     return plan.changes.isEmpty ? nil : plan
   }
 

@@ -17,13 +17,10 @@ enum VoidFlags {
     var notes = changes.filter { $0.value != nil && ofAllocator.contains($0.key) }.map {
       "note: \($0.key) has no effect: muster's network gives each node a \(parts) of the pod-range"
     }
-    let keys = [maxPods, SettingTable.rows.limitsPods.name, AddOn.network.rawValue]
-    guard changes.contains(where: { keys.contains($0.key) }),
+    let keys = [maxPods, AddOn.network.rawValue]
+    if changes.contains(where: { keys.contains($0.key) }), settings[maxPods] != nil,
       let shortage = AddressShortage(maxPods: settings[maxPods], settings: settings)
-    else { return notes }
-    if !shortage.isLimited {
-      notes.append("warning: \(shortage.warning)")
-    } else if settings[maxPods] != nil {
+    {
       notes.append(
         "note: \(maxPods) has no effect above \(shortage.addresses): a node has no addresses for "
           + "more pods")

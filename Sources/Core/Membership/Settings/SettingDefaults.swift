@@ -1,6 +1,5 @@
-// The values of settings that nobody has set. In the log, a change without a value removes the
-// setting, and the row's `older` value applies. So `muster unset` writes the default out, and nodes
-// of every release agree on its result.
+// Each setting has one default. A switch is off until the log says otherwise, so a default that is
+// on has to be written: a new cluster records it, and the leader rolls it out to an older one.
 
 extension KubernetesSetup {
   /// The value of a row, with its type: `setup[\.failover]` is a `Bool`.
@@ -12,52 +11,98 @@ extension KubernetesSetup {
   /// Returns the value that is in effect; nil if neither the log nor the row has one.
   package func value(of row: SettingDefinition) -> String? {
     if let recorded = self[row.name] { return recorded }
-    if let other = row.impliedBy, self[other] != nil { return "on" }
-    return row.older
+    // A pool asks for the load balancer.
+    if row.name == SettingKey.loadBalancer, self[SettingKey.pool] != nil { return "on" }
+    return row.isWrittenOut ? "off" : row.defaultValue
   }
 
-  /// Returns what the log gets for an operator's change. One without a value gets the default that
-  /// the cluster began with.
+  /// Returns what the log gets for an operator's change. One without a value gets the default.
   package func resolved(_ change: Setting) -> Setting {
     guard change.value == nil,
-      let row = SettingTable.resettable.first(where: { $0.name == change.key })
+      let row = SettingTable.recorded.first(where: { $0.name == change.key })
     else { return change }
-    if let first = firstSettings[row.name] { return Setting(row.name, first) }
     // Only an explicit `off` tells the leader that there are objects to remove.
-    let isWrittenOut = self[row.name] != nil && row.impliedBy == nil
-    return isWrittenOut ? Setting(row.name, row.older) : change
+    let isWritten = row.isWrittenOut || self[row.name] != nil
+    return isWritten ? Setting(row.name, row.defaultValue) : change
   }
 
-  /// Returns the events that give a new log the same settings with the same defaults.
-  /// - Parameter index: the index of the entry before them.
-  package func settingEvents(after index: UInt64) -> [SetupEvent] {
-    var first = settings.mapValues(\.value)
-    var changes: [Setting] = []
-    for key in SettingTable.resettable.map(\.name) where self[key] != firstSettings[key] {
-      first[key] = firstSettings[key]
-      changes.append(Setting(key, self[key]))
+  /// The changes that give the cluster today's defaults; none if it has them.
+  package var missingDefaults: [Setting] {
+    guard since != nil else { return [] }
+    var values: [String: String] = [:]
+    for row in SettingTable.recorded where row.isWrittenOut && self[row.name] == nil {
+      let mayHaveRival = SettingTable.jobsOfOthers.contains(row.name)
+      values[row.name] = mayHaveRival ? value(of: row) : row.defaultValue
     }
-    var events = since == nil ? [] : [SetupEvent.settingsRecorded(Setting.list(first))]
-    guard !changes.isEmpty else { return events }
-    events.append(.rolloutBegun(RolloutPlan(changing: changes)))
-    let begun = index + UInt64(events.count)
-    return events + [.rolloutAdvanced(RolloutPosition(after: begun, stage: .finished))]
+    // The flags come only with the switches, so that one which an operator unsets stays unset.
+    guard !values.isEmpty else { return [] }
+    for flags in SettingTable.defaultFlagGroups where !flags.keys.contains(where: isChosen) {
+      values.merge(flags) { own, _ in own }
+    }
+    return Setting.list(values)
+  }
+
+  /// Returns whether an operator has set a flag, or has given a node a file that may set it.
+  private func isChosen(_ flag: String) -> Bool {
+    let keys = [flag, SettingKey.flag(flag).map { "\($0.component.rawValue).config" }]
+    return self[flag] != nil
+      || ownFlags.values.contains { $0.value.contains { keys.contains($0.key) } }
+  }
+
+  /// Returns why the newest rollout was aborted, if it had a change of one of these settings. The
+  /// leader does not repeat by itself what has failed, or what an operator has stopped.
+  package func abortReason(ofChangeTo keys: [String]) -> String? {
+    guard let rollout, rollout.position.stage == .aborted,
+      rollout.plan.changes.contains(where: { keys.contains($0.key) })
+    else { return nil }
+    return rollout.position.problem
+  }
+
+  /// The event that gives a new log the same settings; nil if there are none.
+  package var settingsEvent: SetupEvent? {
+    since == nil ? nil : .settingsRecorded(Setting.list(settings.mapValues(\.value)))
+  }
+}
+
+extension Cluster {
+  /// Returns whether each node that runs muster has that release of it, or a later one.
+  package func isUpgraded(to release: String) -> Bool {
+    !nodes.contains {
+      $0.isActive && !$0.record.hasNoNodeKey && $0.record.reported.precedes(release)
+    }
+  }
+}
+
+extension SettingDefinition {
+  /// Whether it is a switch whose default is not `off`.
+  package var isWrittenOut: Bool {
+    defaultValue != nil && defaultValue != "off" && syntax.isSwitch
   }
 }
 
 extension SettingTable {
-  /// The rows to whose first values `muster unset` returns. The plugins have no value for "off".
-  fileprivate static let resettable = recorded.filter {
-    $0.setBy == nil && $0.name != SettingKey.cniPlugins
-  }
+  /// The switches for jobs that another program may be doing. muster turns none of them on by
+  /// itself in a cluster that exists.
+  package static let jobsOfOthers: [String] = [
+    rows.network.name, rows.dns.name, rows.storage.name, rows.loadBalancer.name,
+  ]
 
-  /// Returns the values that a new cluster records, except those that a member is too old for.
-  /// - Parameter hasPrograms: whether muster has fetched the cluster's programs.
-  package static func newValues(for cluster: Cluster, hasPrograms: Bool) -> [String: String] {
+  /// The flags whose values in Kubernetes make an application wait. Those of a group depend on one
+  /// another.
+  fileprivate static let defaultFlagGroups: [[String: String]] = [
+    // With 30, a controller manager takes five seconds to start its controllers.
+    ["kube-controller-manager.kube-api-burst": "200"],
+    // A dead machine changes several EndpointSlices, and all but the first would wait a second.
+    ["kube-proxy.iptables-min-sync-period": "250ms"],
+    // At 85 %, where the collection of images would begin, the node takes no pods for five minutes.
+    ["kubelet.image-gc-high-threshold": "75", "kubelet.image-gc-low-threshold": "70"],
+  ]
+
+  /// The values that a new cluster records.
+  package static let defaults: [String: String] = {
     var values: [String: String] = [:]
-    for row in recorded where hasPrograms || !row.needsPrograms {
-      if row.obstacle(in: cluster) == nil { values[row.name] = row.new }
-    }
+    for row in recorded where row.isWrittenOut { values[row.name] = row.defaultValue }
+    for flags in defaultFlagGroups { values.merge(flags) { own, _ in own } }
     return values
-  }
+  }()
 }

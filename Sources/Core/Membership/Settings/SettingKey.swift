@@ -16,6 +16,7 @@ package enum SettingKey {
   package static let loadBalancer: String = SettingTable.rows.loadBalancer.name
   package static let pool: String = SettingTable.rows.pool.name
   package static let programs: String = SettingTable.rows.programs.name
+  package static let pins: String = SettingTable.rows.pins.name
   package static let dnsZones: String = SettingTable.rows.dnsZones.name
   package static let secretsKey: String = SettingTable.rows.secretsKey.name
   package static let nextSecretsKey: String = SettingTable.rows.nextSecretsKey.name
@@ -43,7 +44,7 @@ package enum SettingKey {
 
   /// Returns the components that run with a setting. None runs with that of a later release.
   package static func components(of key: String) -> [Component] {
-    SettingTable.definition(of: key)?.restarts ?? []
+    SettingTable.definition(of: key)?.restarts ?? SettingTable.removed[key] ?? []
   }
 
   /// Returns whether a setting has the URL of a receiver outside the cluster.
@@ -78,6 +79,9 @@ package enum SettingKey {
     if key == release { return "the release changes by: muster upgrade VERSION-OR-FOLDER" }
     if PolicyRow(named: key) != nil {
       return "\(key) needs no rollout; set it with a command of its own"
+    }
+    if SettingTable.removed[key] != nil {
+      return "\(key) is no setting any more: muster always does that. Leave it out"
     }
     guard let syntax = SettingTable.definition(of: key)?.syntax else {
       return "there is no setting \(quoted(key)); did you mean \(escapedForDisplay(similar(key)))?"

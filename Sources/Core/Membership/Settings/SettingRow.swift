@@ -4,18 +4,12 @@ import PlainText
 
 /// A row without the type of its value. `SettingRow.init` explains the properties.
 package struct SettingDefinition: Sendable {
-  /// The release of muster that brought settings.
-  package static let firstRelease: String = "0.3.0"
-
   package var name: String
   package var syntax: SettingSyntax
-  package var new: String?
-  package var older: String?
-  package var needsPrograms: Bool = false
-  package var impliedBy: String?
+  package var defaultValue: String?
   package var setBy: String?
   package var restarts: [Component] = []
-  package var since: String = SettingDefinition.firstRelease
+  package var since: String?
   package var help: String
   package var page: String?
 
@@ -23,8 +17,7 @@ package struct SettingDefinition: Sendable {
   ///
   /// A node of an earlier release would refuse the key as the leader, and never act on it.
   package func obstacle(in cluster: Cluster) -> String? {
-    // The event schema guards the first settings.
-    guard since != Self.firstRelease else { return nil }
+    guard let since else { return nil }
     let outdated = cluster.nodes.filter { member in
       let readsIt = member.isControlPlane || restarts.contains(where: member.runs)
       return member.isActive && readsIt && member.record.reported.precedes(since)
@@ -43,23 +36,20 @@ package struct SettingRow<Value>: Sendable, UntypedRow {
 
   /// Creates a row.
   /// - Parameters:
-  ///   - new: the value that a new cluster records in its log.
-  ///   - older: the value while the log has none, as in a cluster that is older than the row.
-  ///   - needsPrograms: whether `new` is only for clusters whose programs muster has fetched.
-  ///   - impliedBy: another setting whose presence makes this one `on` in place of `older`.
+  ///   - defaultValue: the value that every cluster has unless its operator sets another.
   ///   - setBy: the command that sets it, if that is not `muster set`.
   ///   - restarts: the components that run with it. A change restarts them node by node.
-  ///   - since: the first release of muster that has the row.
+  ///   - since: the first release of muster that has the row; nil if every peer has it.
   ///   - help: what the value says, as a phrase in lower case.
   ///   - page: the page of the manual that explains it.
   package init(
-    _ name: String, _ type: SettingType<Value>, new: String? = nil, older: String? = nil,
-    needsPrograms: Bool = false, impliedBy: String? = nil, setBy: String? = nil,
-    restarts: [Component] = [], since: String, help: String, page: String? = nil
+    _ name: String, _ type: SettingType<Value>, default defaultValue: String? = nil,
+    setBy: String? = nil, restarts: [Component] = [], since: String? = nil, help: String,
+    page: String? = nil
   ) {
     definition = SettingDefinition(
-      name: name, syntax: type.syntax, new: new, older: older, needsPrograms: needsPrograms,
-      impliedBy: impliedBy, setBy: setBy, restarts: restarts, since: since, help: help, page: page)
+      name: name, syntax: type.syntax, defaultValue: defaultValue, setBy: setBy,
+      restarts: restarts, since: since, help: help, page: page)
     read = type.read
   }
 
@@ -85,7 +75,7 @@ package struct PolicyRow: Sendable {
     change: @escaping @Sendable (Value) -> PolicyChanged
   ) {
     definition = SettingDefinition(
-      name: name, syntax: type.syntax, older: value(Policy()), help: help,
+      name: name, syntax: type.syntax, defaultValue: value(Policy()), help: help,
       page: "Concepts/HighAvailability.md")
     self.value = value
     makeChange = { change(type.read($0)) }

@@ -3,93 +3,82 @@ import PlainText
 /// All settings of a cluster, one row each. Parsing, `muster get`, `unset`, help, completions and
 /// the manual's table follow from the rows. `setup[\.failover]` reads one, with its type.
 ///
-/// A row's name, its `older` value and the values that it takes are frozen after a release.
+/// The log keeps names and values, so a name never gets another meaning.
 package struct SettingTable: Sendable {
   // MARK: Add-ons
 
   package let network = SettingRow(
-    "network", .onOff(or: AddOn.alwaysTunnel), new: "on", older: "off", needsPrograms: true,
-    restarts: [.controllers, .kubelet], since: "0.3.0",
+    "network", .onOff(or: AddOn.alwaysTunnel), default: "on",
+    restarts: [.controllers, .kubelet],
     help: "whether muster connects the pods; with tunnel, no route is direct",
     page: "Tasks/AddOns.md")
   package let podMTU = SettingRow(
-    "pod-mtu", .packetSize, restarts: [.kubelet], since: "0.4.0",
+    "pod-mtu", .packetSize, restarts: [.kubelet],
     help: "the largest packet of a pod, in place of what each node finds", page: "Tasks/AddOns.md")
-  package let limitsPods = SettingRow(
-    "limit-pods", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
-    since: "0.7.0", help: "whether a node offers no more pods than it has addresses for",
-    page: "Tasks/Flags.md")
   package let networkPolicy = SettingRow(
-    "network-policy", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
-    since: "0.4.0", help: "whether muster's network enforces NetworkPolicies",
+    "network-policy", .onOff, default: "on", restarts: [.kubelet],
+    help: "whether muster's network enforces NetworkPolicies",
     page: "Tasks/NetworkPolicy.md")
   package let cniPlugins = SettingRow(
     "cni-plugins", .archive(madeBy: "muster enable cni-plugins"), restarts: [.containerd],
-    since: "0.4.0", help: "the standard CNI plugins, for other networks", page: "Tasks/AddOns.md")
+    help: "the standard CNI plugins, for other networks", page: "Tasks/AddOns.md")
   package let dns = SettingRow(
-    "dns", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.dns, .kubelet],
-    since: "0.3.0", help: "whether muster runs the cluster's DNS", page: "Tasks/AddOns.md")
+    "dns", .onOff, default: "on", restarts: [.dns, .kubelet],
+    help: "whether muster runs the cluster's DNS", page: "Tasks/AddOns.md")
   package let dnsZones = SettingRow(
-    "dns.zones", .file, restarts: [.dns], since: "0.3.0", help: "further zones for CoreDNS",
+    "dns.zones", .file, restarts: [.dns], help: "further zones for CoreDNS",
     page: "Tasks/AddOns.md")
   package let dnsClients = SettingRow(
-    "dns.clients", .ranges, restarts: [.dns], since: "0.5.0",
+    "dns.clients", .ranges, restarts: [.dns],
     help: "the addresses that another network plugin gives to pods", page: "Tasks/AddOns.md")
-  package let skipsWildcards = SettingRow(
-    "dns.skip-wildcards", .onOff, new: "on", older: "off", needsPrograms: true,
-    restarts: [.kubelet], since: "0.6.0",
-    help: "whether pods go without a search domain in which every name resolves",
-    page: "Tasks/AddOns.md")
   package let storage = SettingRow(
-    "hostpath-storage", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.3.0",
+    "hostpath-storage", .onOff, default: "on",
     help: "whether claims get folders on the nodes as volumes", page: "Tasks/Volumes.md")
   package let trashGivesWay = SettingRow(
-    "trash-gives-way", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.4.0",
+    "trash-gives-way", .onOff, default: "on",
     help: "whether deleted volumes leave the trash early when their disk is nearly full",
     page: "Tasks/Volumes.md")
   package let ingress = SettingRow(
-    "ingress", .onOff, older: "off", since: "0.4.0", help: "whether Traefik serves Ingresses",
+    "ingress", .onOff, default: "off", help: "whether Traefik serves Ingresses",
     page: "Tasks/Ingress.md")
   package let ingressNodes = SettingRow(
-    "ingress.nodes", .nodeNames, since: "0.5.0", help: "the only nodes that run the ingress",
+    "ingress.nodes", .nodeNames, help: "the only nodes that run the ingress",
     page: "Tasks/Ingress.md")
   package let ingressGuard = SettingRow(
-    "ingress.guard", .onOff, new: "on", older: "off", needsPrograms: true, since: "0.5.0",
+    "ingress.guard", .onOff, default: "on",
     help: "whether an Ingress is refused if its protection would have no effect",
     page: "Tasks/Ingress.md"
   )
   package let ingressRanks = SettingRow(
-    "ingress.ranks", .onOff, new: "off", older: "on", since: "0.7.0",
+    "ingress.ranks", .onOff, default: "off",
     help: "whether muster puts Ingresses into Kubernetes's order, in place of Traefik's",
     page: "Reference/IngressRanks.md")
   package let metricsServer = SettingRow(
-    "metrics-server", .onOff, older: "off", since: "0.4.0",
+    "metrics-server", .onOff, default: "off",
     help: "whether kubectl top and autoscalers get figures", page: "Tasks/Charts.md")
 
   // MARK: Certificates for Ingresses
 
   package let acmeEmail = SettingRow(
     "acme.email", .word("an email address", with: "@._+-") { $0.split(separator: "@").count == 2 },
-    since: "0.5.0",
     help: "the contact with which muster orders certificates for Ingresses", page: "Tasks/HTTPS.md")
   package let acmeDirectory = SettingRow(
     "acme.directory", .word("a URL with https", with: ":/._~[]%-") { $0.hasPrefix("https://") },
-    since: "0.5.0",
     help: "the ACME directory of another authority than Let's Encrypt", page: "Tasks/HTTPS.md")
   package let acmeCA = SettingRow(
-    "acme.ca", .file, since: "0.5.0", help: "the CA of that directory's server",
+    "acme.ca", .file, help: "the CA of that directory's server",
     page: "Tasks/HTTPS.md")
   package let acmeDNS = SettingRow(
-    "acme.dns", .word("a DNS provider of lego", with: "-") { $0 != "manual" }, since: "0.5.0",
+    "acme.dns", .word("a DNS provider of lego", with: "-") { $0 != "manual" },
     help: "the provider for DNS-01, in place of HTTP-01", page: "Tasks/HTTPS.md")
   package let acmeCredentials = SettingRow(
-    "acme.credentials", .secretFile, since: "0.5.0",
+    "acme.credentials", .secretFile,
     help: "lego's variables, such as that provider's token", page: "Tasks/HTTPS.md")
   package let acmeResolvers = SettingRow(
-    "acme.resolvers", .hosts, since: "0.5.0",
+    "acme.resolvers", .hosts,
     help: "the name servers that lego asks, in place of the machine's", page: "Tasks/HTTPS.md")
   package let acmeSharedHosts = SettingRow(
-    "acme.shared-hosts", .hosts, since: "0.6.0",
+    "acme.shared-hosts", .hosts,
     help: "the hosts that get certificates although several namespaces serve them",
     page: "Tasks/HTTPS.md"
   )
@@ -97,75 +86,70 @@ package struct SettingTable: Sendable {
   // MARK: Names and addresses
 
   package let domain = SettingRow(
-    "cluster-domain", .domain, older: "cluster.local", restarts: [.apiserver, .dns, .kubelet],
-    since: "0.3.0", help: "the domain of the cluster's names")
+    "cluster-domain", .domain, default: "cluster.local", restarts: [.apiserver, .dns, .kubelet],
+    help: "the domain of the cluster's names")
   package let apiNames = SettingRow(
-    "api-names", .hosts, restarts: [.apiserver], since: "0.3.0",
+    "api-names", .hosts, restarts: [.apiserver],
     help: "further names in the API servers' certificates")
   package let apiAddress = SettingRow(
-    "api-address", .address, restarts: [.apiserver], since: "0.3.0",
+    "api-address", .address, restarts: [.apiserver],
     help: "the floating address of the API", page: "Tasks/Access.md")
   package let loadBalancer = SettingRow(
-    "load-balancer", .onOff, new: "on", older: "off", impliedBy: "load-balancer-pool",
-    since: "0.3.0", help: "whether Services of the type LoadBalancer get addresses",
+    "load-balancer", .onOff, default: "on",
+    help: "whether Services of the type LoadBalancer get addresses",
     page: "Tasks/LoadBalancers.md")
   package let pool = SettingRow(
-    "load-balancer-pool", .pool, since: "0.3.0", help: "the floating addresses for Services",
+    "load-balancer-pool", .pool, help: "the floating addresses for Services",
     page: "Tasks/LoadBalancers.md")
 
   // MARK: Safety
 
   package let failover = SettingRow(
-    "failover", .onOff, new: "on", older: "off", restarts: [.kubelet], since: "0.3.0",
+    "failover", .onOff, default: "on", restarts: [.kubelet],
     help: "whether traffic and pods move off a machine that is down", page: "Concepts/Failover.md")
   package let dedicatedServers = SettingRow(
-    "dedicated-servers", .onOff, older: "off", since: "0.5.0",
+    "dedicated-servers", .onOff, default: "off",
     help: "whether a taint keeps new pods off the control-plane nodes", page: "Tasks/Nodes.md")
   package let probes = SettingRow(
-    "probes", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.kubelet],
-    since: "0.4.0", help: "whether nodes try what a pod does, and adapt the network to it",
+    "probes", .onOff, default: "on", restarts: [.kubelet],
+    help: "whether nodes try what a pod does, and adapt the network to it",
     page: "Reference/NetworkChecks.md")
-  package let savesMemory = SettingRow(
-    "save-memory", .onOff, new: "on", older: "off", needsPrograms: true, restarts: [.apiserver],
-    since: "0.6.0",
-    help: "whether an API server on a machine with up to 2 GiB keeps a smaller heap",
-    page: "Start/Requirements.md")
   package let hardening = SettingRow(
-    "hardening", .onOff, new: "on", older: "off", restarts: [.apiserver, .kubelet], since: "0.3.0",
+    "hardening", .onOff, default: "on", restarts: [.apiserver, .kubelet],
     help: "whether Secrets are encrypted and components have stricter flags",
     page: "Concepts/SecurityModel.md")
   package let previousSecretsKey = SettingRow(
-    "secrets.previous-key", .secretFile, restarts: [.apiserver], since: "0.3.0",
+    "secrets.previous-key", .secretFile, restarts: [.apiserver],
     help: "earlier keys, with which Secrets are only read", page: "Tasks/Security.md")
   package let history = SettingRow(
-    "history", .archiveLimit, new: SettingType.usualArchiveLimit, older: "off", since: "0.4.0",
+    "history", .archiveLimit, default: SettingType.usualArchiveLimit,
     help: "how long and how much of the changes of objects is kept", page: "Tasks/Undo.md")
 
   // MARK: Backups
 
   package let backupTarget = SettingRow(
-    "backup.to", .backupTarget, since: "0.4.0",
+    "backup.to", .backupTarget,
     help: "where the backups of the cluster and its volumes go", page: "Tasks/Backups.md")
   package let backupInterval = SettingRow(
-    "backup.every", .backupInterval, older: "1h", since: "0.4.0",
+    "backup.every", .backupInterval, default: "1h",
     help: "the time from one backup to the next", page: "Tasks/Backups.md")
   package let backupRetention = SettingRow(
-    "backup.keep", .backupRetention, older: BackupRetention.usual, since: "0.5.0",
+    "backup.keep", .backupRetention, default: BackupRetention.usual,
     help: "which backups stay", page: "Tasks/Backups.md")
   package let backupCredentials = SettingRow(
-    "backup.credentials", .secretFile, since: "0.4.0", help: "the access key for that bucket",
+    "backup.credentials", .secretFile, help: "the access key for that bucket",
     page: "Tasks/Backups.md")
   package let backupKey = SettingRow(
-    "backup.key", .secretFile, since: "0.4.0", help: "the key with which they are encrypted",
+    "backup.key", .secretFile, help: "the key with which they are encrypted",
     page: "Tasks/Backups.md")
 
   // MARK: Notifications
 
   package let notifyURL = SettingRow(
-    "notify.to", .secretURL, since: "0.7.0", help: "where messages about incidents go",
+    "notify.to", .secretURL, help: "where messages about incidents go",
     page: "Tasks/Notifications.md")
   package let pingURL = SettingRow(
-    "notify.ping", .secretURL, since: "0.7.0",
+    "notify.ping", .secretURL,
     help: "what muster calls each minute while the cluster is healthy",
     page: "Tasks/Notifications.md")
 
@@ -173,22 +157,26 @@ package struct SettingTable: Sendable {
 
   package let podRange = SettingRow(
     "pod-range", .ranges, setBy: "muster init", restarts: [.controllers, .proxy, .dns, .kubelet],
-    since: "0.3.0", help: "the addresses of pods")
+    help: "the addresses of pods")
   package let serviceRange = SettingRow(
     "service-range", .ranges, setBy: "muster init",
-    restarts: [.apiserver, .controllers, .dns, .kubelet], since: "0.3.0",
+    restarts: [.apiserver, .controllers, .dns, .kubelet],
     help: "the addresses of Services")
   package let programs = SettingRow(
-    "programs", .programs, setBy: "muster upgrade", since: "0.3.0",
+    "programs", .programs, setBy: "muster upgrade",
     help: "the programs that nodes get from the cluster, with their digests",
     page: "Concepts/Architecture.md")
+  package let pins = SettingRow(
+    "pins", .text, setBy: "muster upgrade", since: "0.8.0",
+    help: "the last release of muster whose pinned programs the cluster has fetched",
+    page: "Tasks/UpgradeKubernetes.md")
   package let secretsKey = SettingRow(
     "secrets.key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
-    restarts: [.apiserver], since: "0.3.0", help: "the key with which Secrets are written",
+    restarts: [.apiserver], help: "the key with which Secrets are written",
     page: "Tasks/Security.md")
   package let nextSecretsKey = SettingRow(
     "secrets.next-key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",
-    restarts: [.apiserver], since: "0.3.0", help: "a new key, until all API servers have it",
+    restarts: [.apiserver], help: "a new key, until all API servers have it",
     page: "Tasks/Security.md")
 }
 
@@ -202,25 +190,31 @@ extension SettingTable {
     help: "the mirrors of that registry", page: "Tasks/Images.md")
   static let registryCAs = SettingDefinition(
     name: "registry-ca.HOST", syntax: SettingType.file.syntax.forRegistry, restarts: [.containerd],
-    since: "0.4.0", help: "the certificate of that registry's CA", page: "Tasks/Images.md")
+    help: "the certificate of that registry's CA", page: "Tasks/Images.md")
   static let logins = SettingDefinition(
     name: "registry-login.HOST", syntax: SettingType.secretFile.syntax.forRegistry,
-    restarts: [.containerd], since: "0.4.0", help: "USER:PASSWORD for that registry",
+    restarts: [.containerd], help: "USER:PASSWORD for that registry",
     page: "Tasks/Images.md")
   static let images = SettingDefinition(
-    name: "image.NAME", syntax: .image, restarts: [.containerd], since: "0.4.0",
+    name: "image.NAME", syntax: .image, restarts: [.containerd],
     help: "an image that every node has", page: "Tasks/Images.md")
   static let traefikFlags = SettingDefinition(
-    name: "traefik.FLAG", syntax: SettingType.text.syntax, since: "0.5.0",
+    name: "traefik.FLAG", syntax: SettingType.text.syntax,
     help: "an argument of the ingress", page: "Tasks/Ingress.md")
   static let versions = SettingDefinition(
     name: "version.PROGRAM",
     syntax: SettingType.word("a version or an image", with: "._/:@-") { _ in true }.syntax,
-    since: "0.5.0", help: "another version than muster's own choice",
+    help: "another version than muster's own choice",
     page: "Tasks/UpgradeKubernetes.md")
   static let release = SettingDefinition(
     name: "kubernetes", syntax: SettingType.text.syntax, setBy: "muster upgrade",
     help: "the releases that the nodes report")
+
+  /// The switches that old logs have, and that muster no longer has. Each names the components that
+  /// get it, since a node of the last release still follows it during an upgrade.
+  package static let removed: [String: [Component]] = [
+    "dns.skip-wildcards": [.kubelet], "limit-pods": [.kubelet], "save-memory": [.apiserver],
+  ]
 
   /// The rows of the `Policy`. They need no rollout.
   package static let policy: [PolicyRow] = [

@@ -10,6 +10,8 @@ package struct SettingSyntax: Sendable {
   package var summary: String
   /// All values, if there are few.
   package var choices: [String] = []
+  /// Whether `off` is one of its values, and the meaning of none.
+  var isSwitch: Bool = false
   /// Whether people give the path of a file, and the log has its digest.
   package var isFile: Bool = false
   /// Whether the file has keys, which `muster get` never prints.
@@ -52,7 +54,7 @@ extension SettingType<Bool> {
   private static func onOff(among choices: [String]) -> SettingSyntax {
     let summary = joinedList(choices, "or")
     return SettingSyntax(
-      summary: summary, choices: choices,
+      summary: summary, choices: choices, isSwitch: true,
       normalized: { text in TypedValue.truth(text).map { $0 ? "on" : "off" } ?? text.lowercased() },
       problem: { choices.contains($1) ? nil : "\($0) is \(summary), not \(quoted($1))" })
   }

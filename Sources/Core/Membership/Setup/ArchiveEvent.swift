@@ -104,7 +104,7 @@ extension SettingType<ArchiveLimit?> {
 
   static var archiveLimit: Self {
     let summary = "off, or an age of 1h to 1y and a size of 16MiB to 16GiB"
-    var syntax = SettingSyntax(summary: summary) { key, value in
+    var syntax = SettingSyntax(summary: summary, isSwitch: true) { key, value in
       value == "off" || ArchiveLimit(value) != nil
         ? nil : "\(key) is \(summary), like \(usualArchiveLimit), not \(quoted(value))"
     }

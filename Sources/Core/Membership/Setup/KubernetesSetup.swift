@@ -19,8 +19,6 @@ package struct KubernetesSetup: Hashable, Sendable {
   package var since: UInt64?
   /// The settings that all nodes have. Those of a rollout come here when it has finished.
   package var settings: [String: Indexed<String>] = [:]
-  /// The values of `settings.recorded`, to which `muster unset` returns.
-  package var firstSettings: [String: String] = [:]
   /// The newest rollout, which may have ended.
   package var rollout: Rollout?
   package var ownFlags: [NodeID: Indexed<[Setting]>] = [:]
@@ -102,7 +100,6 @@ package struct KubernetesSetup: Hashable, Sendable {
     case .settingsRecorded(let first):
       since = index
       apply(first, at: index)
-      for setting in first { firstSettings[setting.key] = setting.value }
     case .rolloutBegun(let plan): rollout = Rollout(plan, at: index)
     case .rolloutAdvanced(let position):
       rollout?.position = position
@@ -209,7 +206,7 @@ extension KubernetesSetup {
     case SettingKey.podRange, SettingKey.serviceRange:
       return "\(change.key) stays \(self[change.key] ?? "as it is"): pods and services have their "
         + "addresses from it. A new cluster takes it from the agent's option --\(change.key)"
-    case SettingKey.programs:
+    case SettingKey.programs, SettingKey.pins:
       return plan.task == .upgrade ? nil : "the programs change by: muster upgrade VERSION"
     case SettingKey.ownEncryption where change.value == nil:
       return "without that file, encrypted Secrets could not be read. Set one that has the old "

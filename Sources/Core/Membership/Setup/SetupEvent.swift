@@ -123,7 +123,7 @@ package struct KubernetesUser: Hashable, Sendable {
 
 /// An event that changes the `KubernetesSetup`.
 package enum SetupEvent: Hashable, Sendable {
-  /// The first settings: those of a new cluster, or what one of release 0.2.0 has.
+  /// The first settings: those of a new cluster, or what a cluster without settings runs with.
   case settingsRecorded([Setting])
   case rolloutBegun(RolloutPlan)
   case rolloutAdvanced(RolloutPosition)

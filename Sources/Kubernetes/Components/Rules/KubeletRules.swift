@@ -157,12 +157,6 @@ final class KubeletRules: ComponentRules {
     supervisor.machine.secondAddress = second?.host
   }
 
-  /// Says that pods may wait for an address here; nil if they cannot.
-  func addressNote(on supervisor: isolated Supervisor) -> String? {
-    guard let shortage = supervisor.states[.kubelet]?.plan?.addressShortage else { return nil }
-    return shortage.isLimited ? nil : shortage.warning
-  }
-
   // MARK: Its search domains
 
   private func surveySearchDomains(on supervisor: isolated Supervisor) async {
@@ -183,13 +177,7 @@ final class KubeletRules: ComponentRules {
     guard let plan = supervisor.states[.kubelet]?.plan, plan.flags["resolv-conf"] == nil,
       !plan.files.contains(.resolver)
     else { return nil }
-    let wildcards = plan.machine.wildcards
-    guard let domain = wildcards.first, !plan.files.contains(.filteredResolver) else {
-      return survey.doubt(beside: wildcards)
-    }
-    return "every name in the search domain \(domain) resolves, so pods get its address for "
-      + "outside names. To leave it out of new pods: "
-      + "muster set \(SettingTable.rows.skipsWildcards.name)=on"
+    return survey.doubt(beside: plan.machine.wildcards)
   }
 
   // MARK: Rollouts

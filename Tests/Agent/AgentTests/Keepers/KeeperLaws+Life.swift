@@ -19,7 +19,7 @@ import Testing
 extension KeeperLaws {
   static let ofLife: [KeeperLaws] = [
     followers, newAddress, scheduledBackups, unreadLedger, watches, missingPrograms, formerWorker,
-    workerCA, upgrade, secretsKey,
+    workerCA, upgrade, secretsKey, olderDefaults, olderPins,
   ]
 
   private static let followers = KeeperLaws(description: "a node's life") { node in
@@ -167,6 +167,14 @@ extension KeeperLaws {
 
   private static let upgrade = KeeperLaws(description: "an upgrade", rounds: 6) { node in
     [node.beginRollout(RolloutPlan(.upgrade, of: [.kubelet]))]
+  }
+
+  private static let olderDefaults = KeeperLaws(description: "older defaults") { node in
+    [node.makeDefaultsKeeper(settings: [:])]
+  }
+
+  private static let olderPins = KeeperLaws(description: "older pins") { node in
+    [node.makePinKeeper(runc: "1.4.1")]
   }
 
   /// After any rollout, the leader begins the last one of a new key by itself.
