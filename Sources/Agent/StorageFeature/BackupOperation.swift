@@ -154,11 +154,7 @@ struct BackupOperation: FeatureOperation {
     }
     guard outcome.problems.isEmpty else {
       let byText = Dictionary(grouping: failed.keys) { failed[$0]?.problem ?? "" }
-      // A leader of release 0.4.0 names only the nodes.
-      let lines =
-        failed.isEmpty
-        ? outcome.problems.map { "\n  \(RoundOutcome.part($0)): \($1)" }
-        : byText.map { "\n  \(Self.titles(of: $1, list)): \($0)" }
+      let lines = byText.map { "\n  \(Self.titles(of: $1, list)): \($0)" }
       throw Failure(
         "the backup has \(outcome.content), but these parts failed:\(lines.sorted().joined())\n"
           + "Remove that cause, and then: muster backup")

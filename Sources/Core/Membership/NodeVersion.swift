@@ -48,9 +48,6 @@ package struct NodeVersion: Hashable, Sendable {
   /// Whether it is 0.1.0, whose records have no duty.
   fileprivate var isFirstRelease: Bool { release == "0.1.0" }
 
-  /// Whether it knows the settings of Kubernetes and their rollouts.
-  package var hasSettings: Bool { !isFirstRelease && release != "0.2.0" }
-
   /// Returns whether its release of muster is earlier than another, like `0.4.0`.
   package func precedes(_ other: String) -> Bool {
     func numbers(_ text: String) -> [Int] {

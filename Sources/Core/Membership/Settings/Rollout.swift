@@ -146,9 +146,4 @@ extension RolloutPlan {
   package func mayLeaveOut(_ member: Member) -> Bool {
     needsOnlyQuorum || isForced && !(member.isControlPlane && needsAllServers)
   }
-
-  /// Returns whether a leader of release 0.6.0 or earlier goes on without that member, too.
-  package func earlierReleasesLeaveOut(_ member: Member) -> Bool {
-    isForced && !member.isControlPlane
-  }
 }
