@@ -29,6 +29,7 @@ struct Config: AsyncParsableCommand {
     // A worker has no such list, and the file serves without an agent.
     let list = try? await agent.client.call(API.apiServers, timeout: .seconds(2))
     let text = String(decoding: bytes, as: UTF8.self)
+    try Terminal.makeOutputPrivate()
     Terminal.out(KubernetesFiles.kubeconfig(text, shared: list?.shared, nodes: list?.nodes ?? [:]))
   }
 

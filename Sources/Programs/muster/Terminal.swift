@@ -16,6 +16,14 @@ enum Terminal {
   /// Ignores SIGPIPE: a reader that goes away is noticed at the next write.
   static func prepare() { signal(SIGPIPE, SIG_IGN) }
 
+  /// Gives standard output the mode 600 if it is a file, which is about to get a key.
+  static func makeOutputPrivate() throws {
+    guard FileStatus("/proc/self/fd/1", followingLinks: true)?.kind == .file else { return }
+    guard fchmod(STDOUT_FILENO, 0o600) == 0 else {
+      throw Failure("the output file cannot get the mode 600. Write to a file of your own")
+    }
+  }
+
   /// The width of the terminal on standard output; nil if it is no terminal.
   private static var width: Int? {
     guard isatty(STDOUT_FILENO) == 1 else { return nil }

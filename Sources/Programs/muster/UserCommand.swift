@@ -52,6 +52,7 @@ struct UserCommand: AsyncParsableCommand {
       // An empty name is refused, and never means all namespaces.
       let names = namespace.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }
       if !names.isEmpty { request.namespaces = names.map { TypedValue.trimmed($0) } }
+      try Terminal.makeOutputPrivate()
       let user = try await agent.client.call(API.addUser(request), timeout: .seconds(30))
       Terminal.out(user.kubeconfig)
       for warning in user.warnings { Terminal.note("warning: \(warning)") }
