@@ -105,6 +105,8 @@ package struct KubernetesAdministrator: NodeOperation {
       expires: end)
     let namespaces = try await namespaces(named: request.namespaces ?? [])
     user.namespaces = namespaces.map(\.fullName)
+    let writable = namespaces.filter { user.writableNamespaces.contains($0.fullName) }
+    try await confine(writable)
     try await SettingsInstaller(agent).append(
       .userAdded(user), actor: actor, reason: request.reason)
     await anticipate(.create, of: user)
@@ -117,7 +119,23 @@ package struct KubernetesAdministrator: NodeOperation {
       kubeconfig.replace("  context:\n", with: "  context:\n    namespace: \(quoted(first))\n")
     }
     return NewUser(
-      kubeconfig: kubeconfig, warnings: user.warnings(about: namespaces, cluster.setup))
+      kubeconfig: kubeconfig, warnings: writable.compactMap(\.podSecurityWarning))
+  }
+
+  /// Turns Pod Security on before a user can write. `TeamController` keeps it on.
+  private func confine(_ namespaces: [Namespace]) async throws {
+    guard !namespaces.contains(where: { $0.fullName == Namespace.system }) else {
+      throw Failure(
+        "no user was added: who may write in \(Namespace.system) is as strong as an admin. Take "
+          + "another namespace, or leave out --namespace", .refused)
+    }
+    for name in namespaces.map(\.fullName) {
+      do {
+        try await agent.kubernetes.update(Namespace.self, named: name) { $0 = $0.withPodSecurity }
+      } catch {
+        throw Failure("no user was added: \(ChangeFailure(error)). Repeat the command")
+      }
+    }
   }
 
   private func namespaces(named names: [String]) async throws -> [Namespace] {

@@ -25,13 +25,10 @@ def check_team(cluster: Cluster, server: Machine) -> None:
     add = "muster user add ann --role admin --namespace team"
     refused("a team needs its namespace", server, add, "muster kubectl create namespace team")
     refused("an empty name does not mean all", server, "muster user add ann --role edit -n ''", "no namespace")
-    said = server.shell(f"muster kubectl create namespace team; umask 077; {add} 2>&1 >/root/team.conf")
-    wait_until("a privileged pod", lambda: server.shell(PRIVILEGED))
-    advice = [line for line in said.splitlines() if line.startswith("  muster ")]
-    require("user add names both ways out of the namespace", len(advice) == 2)
-    for line in advice:
-        cluster.type(server, line)
-    require("and none after its advice", not server.shell("muster user add bob --role edit -n team 2>&1 >/dev/null"))
+    refused("kube-system is for no team", server, "muster user add ann --role edit -n kube-system", "as strong as")
+    server.shell(f"muster kubectl create namespace team; {add} >/root/team.conf")
+    expect("its kubeconfig is private", server, "stat --format %a /root/team.conf", "600")
+    wait_until("an ordinary pod", lambda: server.shell(PRIVILEGED.replace(" --privileged", "")))
     refused("a team has no privileged pod", server, PRIVILEGED, "PodSecurity")
     server.shell(f"{AS_TEAM} create -f -", stdin=json.dumps(pod("own", "own", cluster.worker.name)))
     for words in (

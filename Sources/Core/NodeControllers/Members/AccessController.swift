@@ -145,28 +145,4 @@ extension KubernetesUser {
       return binding
     }
   }
-
-  /// Returns the ways in which the user could hurt others from some namespaces, each with its cure.
-  package func warnings(about namespaces: [Namespace], _ setup: KubernetesSetup) -> [String] {
-    guard role != .view, !namespaces.isEmpty else { return [] }
-    let key = "\(Component.apiserver.rawValue).enable-admission-plugins"
-    let plugins = setup[key].map(TypedValue.items) ?? []
-    let denial = "DenyServiceExternalIPs"
-    let theft =
-      "with externalIPs, a Service can take the traffic of any address. To refuse new ones:\n"
-      + "  muster set \(key)=\((plugins + [denial]).joined(separator: ","))"
-    return namespaces.compactMap(warning) + (plugins.contains(denial) ? [] : [theft])
-  }
-
-  /// Returns how the user could get from a namespace to the whole cluster; nil if no way is known.
-  private func warning(about namespace: Namespace) -> String? {
-    let label = "pod-security.kubernetes.io/enforce"
-    let place = namespace.fullName
-    if place == "kube-system" {
-      return "with the service accounts of kube-system, \(name) is as strong as an admin"
-    }
-    if ["baseline", "restricted"].contains(namespace.metadata.labels[label]) { return nil }
-    return "Pod Security in \(place) lets a pod take over its node, and so the cluster. To prevent "
-      + "that:\n  muster kubectl label --overwrite namespace \(place) \(label)=baseline"
-  }
 }
