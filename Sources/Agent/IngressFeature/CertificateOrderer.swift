@@ -126,7 +126,9 @@ package struct CertificateOrderer: FeatureOperation {
         for address in addresses.compactMap(AddressPool.host) {
           let answer = try await LocalMachine.attempt([
             "curl", "--silent", "--show-error", "--fail", "--globoff", "--max-time", "3",
-            "--max-filesize", "1024",
+            // A CA follows a redirect to HTTPS, and takes any certificate there.
+            "--max-filesize", "1024", "--location", "--max-redirs", "5", "--proto-redir",
+            "=http,https", "--insecure",
             "--connect-to",
             "::\(address.bracketed):",
             "--url", "http://\(host)\(CertificateOrder.challengePath)/\(token)",

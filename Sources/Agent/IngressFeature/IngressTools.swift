@@ -1,7 +1,5 @@
 import AgentAPI
 package import ControllerKit
-import KubernetesClient
-import KubernetesObjects
 import Membership
 package import NodeKit
 
@@ -26,15 +24,8 @@ package struct IngressTools: AgentFeature {
     switch errand {
     case .orderCertificate(let order):
       return .ordered(await CertificateOrderer(agent).run(order, in: log.cluster().setup))
-    case .listKeys(let name, let namespace, _):
-      let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
-      return .keys(secret?.data.keys.sorted() ?? [])
     case .readCertificate(let name, let namespace, _):
       return .validity(try await IngressCertificates(agent).validity(ofSecret: name, in: namespace))
-    case .findProxy(let host):
-      return .isProxied(try await AnonymousClient.meetsProxy(at: host))
-    case .request(let url, let ingress):
-      return .status(try await AnonymousClient.status(of: url, at: ingress))
     case .listRoutes(let pods, let path):
       return await TraefikReader(agent).routes(ofOneOf: pods, at: path)
     case .readLog(let pod):

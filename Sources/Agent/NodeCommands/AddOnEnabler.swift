@@ -107,6 +107,16 @@ struct AddOnEnabler: NodeOperation {
         "the cluster has an ingress controller already. Keep it, or uninstall it with its "
           + "IngressClass \(rival)")
     }
+    let guardKey = SettingTable.rows.ingressGuard.name
+    let isGuarded =
+      plan.changes.first { $0.key == guardKey }.map { $0.value != "off" }
+      ?? cluster.setup[\.ingressGuard]
+    if isGuarded,
+      let open = IngressController.openSite(
+        among: try await agent.kubernetes.list(Ingress.all), classes: classes)
+    {
+      throw refusal(open)
+    }
     let getsPool = plan.changes.contains { $0.key == SettingKey.pool && $0.value != nil }
     guard cluster.setup.balancesLoad, cluster.setup.pool == nil, !getsPool,
       let user = try await userOfPorts(in: cluster)
@@ -218,7 +228,6 @@ extension RolloutPlan {
     changes.filter { change in
       addOn == .ingress
         ? change.key == Pin.traefik.key || change.key.hasPrefix(SettingKey.traefik)
-          || change.key == SettingTable.rows.ingressRanks.name
         : change.key == Pin.metricsServer.key
     }
   }

@@ -43,13 +43,8 @@ package enum ErrandResult: Equatable, Sendable {
   /// The problem is nil if the operator has no such program.
   case notSwitchedOff(problem: String?)
   case ports(MachinePorts)
-  case keys([String])
   /// When a certificate is valid; nil if there is no certificate.
   case validity(ClosedRange<Timestamp>?)
-  /// Whether somebody other than the ingress answers for a site; nil if nobody answers.
-  case isProxied(Bool?)
-  /// The status of an HTTP request; nil if nothing answers.
-  case status(Int?)
   case routes([TraefikRoute], pod: String)
   case log(TraefikLog)
   /// Why Traefik's routes or its log cannot be read.

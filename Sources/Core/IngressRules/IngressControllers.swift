@@ -3,6 +3,6 @@ package import ControllerKit
 /// The controllers of the ingress, its routes and its certificates.
 package let ingressControllers: [any Controller] = [
   IngressController(),
-  IngressRouteController(ranks: RankedRoutes()),
+  IngressRouteController(),
   CertificateController(),
 ]

@@ -35,7 +35,11 @@ extension ControllerBench {
 extension ControllerCase {
   static let ingress = ControllerCase(
     controller: IngressController(), request: "create daemonsets muster-ingress",
-    prepare: { $0.host.state.settings["ingress"] = "on" },
+    prepare: { bench in
+      bench.host.state.settings["ingress"] = "on"
+      // The path of Traefik's API is this account's UID, which is thus the same on each bench.
+      try bench.api.put(Manifest<Kinds.ServiceAccount>.managed("muster-ingress", in: "kube-system"))
+    },
     isDone: { $0[Kinds.DaemonSet.self, ingressName] != nil },
     isRestDone: { $0[Kinds.IngressClass.self, "public"] != nil })
 
@@ -61,15 +65,12 @@ extension ControllerCase {
   }
 
   @Test(
-    "The ingress keeps its earlier image beside older servers, or if only that one is imported",
-    arguments: [
-      ("0.5.0", [], "3.7.20"), ("0.4.0", [], "3.7.1"), ("0.5.0", ["3.7.1"], "3.7.1"),
-      ("0.5.0", ["3.7.1", "3.7.20"], "3.7.20"),
-    ] as [(String, [String], String)])
-  func ingressImage(release: String, imported: [String], expected: String) async throws {
+    "The ingress keeps its earlier image if only that one is imported",
+    arguments: [([], "3.7.20"), (["3.7.1"], "3.7.1"), (["3.7.1", "3.7.20"], "3.7.20")]
+      as [([String], String)])
+  func ingressImage(imported: [String], expected: String) async throws {
     let bench = try ControllerBench(.ingress)
     let image = "docker.io/library/traefik:v"
-    bench.host.state.members[0] = FakeHost.member(1, release: release)
     for version in imported { bench.host.state.settings["image.\(image)\(version)"] = "archive" }
     bench.start()
     try await bench.settle()
@@ -77,50 +78,46 @@ extension ControllerCase {
     #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + expected])
   }
 
-  @Test("Traefik gets its folders once no server would take them back, and keeps an operator's own")
-  func writableDirectories() async throws {
+  @Test("A DaemonSet of release 0.4.0 gets today's fields, and keeps an operator's own folder")
+  func storedDaemonSet() async throws {
     let bench = try ControllerBench(.ingress)
-    var container: JSONValue {
-      bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]["containers"]
-        .elements.first ?? .null
-    }
-    var directories: [String] { container["volumeMounts"].elements.map { $0["mountPath"].text } }
-    bench.host.state.members[0] = FakeHost.member(1, release: "0.5.0")
-    var site = Ingress("shop", hosts: ["shop.example"])
-    site.spec.ingressClassName = "nginx"
-    try bench.api.put(site)
+    let objects = AddOnObjects(name: "muster-ingress", isWanted: true)
+    var stored = Manifest<Kinds.DaemonSet>.managed(objects.name, in: "kube-system")
+    stored.metadata.annotations["muster/version"] = "of 0.4.0"
+    var pod: JSONValue = [
+      "name": "traefik", "image": "docker.io/library/traefik:v3.7.1",
+      "args": ["--providers.kubernetesingress.strictprefixmatching=true"],
+    ]
+    pod["volumeMounts"] = [["name": "mine", "mountPath": "/tmp"]]
+    stored.body = objects.daemonSet(container: pod, pod: [:])
+    try bench.api.put(stored)
     bench.start()
     try await bench.settle()
-    #expect(directories == ["/etc/muster"] && container["startupProbe"] != .null)
-
-    var edited = container
-    edited["volumeMounts"] = .array(
-      edited["volumeMounts"].elements + [["name": "mine", "mountPath": "/tmp"]])
-    edited["readinessProbe"]["successThreshold"] = 1
-    try bench.api.edit(Manifest<Kinds.DaemonSet>.self, ingressName) {
-      $0.body["spec"]["template"]["spec"]["containers"] = [edited]
-    }
-    try await bench.settle()
-    bench.host.state.members[0] = FakeHost.member(1, release: "0.6.0")
-    try await bench.settle()
-    #expect(directories == ["/etc/muster", "/tmp", "/plugins-storage"])
-    #expect(container["startupProbe"] == .null)
-    #expect(container["readinessProbe"]["successThreshold"] == 3)
+    let template = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
+    let container = template["spec"]["containers"].elements[0]
+    #expect(
+      container["volumeMounts"].elements.map { $0["name"].text }.sorted()
+        == ["mine", "muster", "muster-plugins"])
+    #expect(!container["args"].elements.contains { $0.text.contains("strictprefixmatching") })
+    #expect(container["image"] != pod["image"])
   }
 
-  @Test(
-    "Prefixes are strict unless the ranks are off, and no server would take that back",
-    arguments: [(nil, "0.7.0", true), ("off", "0.6.0", true), ("off", "0.7.0", false)]
-      as [(String?, String, Bool)])
-  func strictPrefixes(ranks: String?, release: String, isStrict: Bool) async throws {
+  @Test("The nodes' addresses are not announced while the Service waits for one of a new pool")
+  func addressOfPool() async throws {
     let bench = try ControllerBench(.ingress)
-    bench.host.state.members[0] = FakeHost.member(1, release: release)
-    bench.host.state.settings["ingress.ranks"] = ranks
+    bench.host.state.settings["load-balancer"] = "on"
+    bench.host.state.settings["load-balancer-pool"] = "10.0.0.200"
     bench.start()
     try await bench.settle()
-    let pod = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
-    let arguments = pod["spec"]["containers"].elements.flatMap { $0["args"].elements }
-    #expect(arguments.contains { $0.text.contains("strictprefixmatching") } == isStrict)
+    try bench.setReadyPods(1, of: ingressName)
+    for (address, isAsked) in [("10.0.0.1", false), ("10.0.0.200", true)] {
+      try bench.api.edit(Manifest<Kinds.Service>.self, ingressName) {
+        $0.body["status"] = ["loadBalancer": ["ingress": [["ip": .string(address)]]]]
+      }
+      try await bench.settle()
+      let knock = Errand.connect(try #require(AddressPool.host(address)), port: 80)
+      #expect(bench.host.errands.value.contains(knock) == isAsked)
+    }
   }
 
   @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
@@ -147,7 +144,6 @@ extension ControllerCase {
       bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]["containers"]
         .elements.first ?? .null
     }
-    bench.host.state.members[0] = FakeHost.member(1, release: "0.5.0")
     bench.start()
     try await bench.settle()
     let edited = container.merged(with: [
@@ -230,6 +226,8 @@ extension ControllerCase {
     bench.host.state.settings["ingress.nodes"] = "n1,n3"
     try await bench.settle()
     #expect(terms?.flatMap { $0["matchFields"].elements }.map { $0["values"] } == [["n1"], ["n3"]])
+    let pod = bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]
+    #expect(pod?["tolerations"] == AddOnObjects.serverTolerations)
     bench.host.state.settings["ingress.nodes"] = nil
     try await bench.settle()
     #expect(terms?.map { $0["matchFields"] } == [.null])

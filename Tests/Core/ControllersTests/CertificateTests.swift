@@ -57,16 +57,16 @@ extension ControllerBench {
 
 extension ControllerCase {
   static let certificates = ControllerCase(
-    controller: CertificateController(), request: "create ingresses muster-redirect",
+    controller: CertificateController(), request: "create services muster-acme",
     prepare: { bench in
       try bench.enableIngress()
       bench.host.state.settings["acme.email"] = "me@example.org"
       bench.setCA(refusing: "bad.example")
-      try bench.addTraefik()
-      bench.listIngressesAsRoutes()
       try bench.addSite("shop", hosts: ["shop.example"])
     },
-    isDone: { $0.api[Ingress.self, "kube-system/muster-redirect"] != nil },
+    isDone: {
+      $0.api[Service.self, "kube-system/muster-acme"] != nil && $0.certified("shop/shop-tls") != nil
+    },
     isRestDone: { $0.certified("shop/shop-tls") != nil })
 }
 

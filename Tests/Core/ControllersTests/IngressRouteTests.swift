@@ -16,11 +16,10 @@ private let admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
 
 extension ControllerCase {
   static let ingressRoutes = ControllerCase(
-    controller: IngressRouteController(ranks: RankedRoutes()),
+    controller: IngressRouteController(),
     request: "create ingresses muster-ready",
     prepare: { bench in
       try bench.enableIngress()
-      bench.makeIngressNew()
       try bench.api.put(admin)
     },
     isDone: { $0.api[Ingress.self, "kube-system/muster-ready"] != nil },
@@ -38,11 +37,18 @@ extension ControllerBench {
   fileprivate var failsHealth: Bool { group.alerts.contains { $0.kind == Alert.kubernetes } }
 }
 
-/// The ingress of a new cluster.
 @Suite struct IngressRouteTests {
-  private func denial(of ingress: Ingress) -> Ingress {
-    StandingDenials.denial(
-      of: ingress.hostPaths(for: .standard)[0], in: ingress, ["web", "websecure", "inner"])
+  /// Returns the denial of an Ingress that has its host to itself.
+  private func denial(of ingress: Ingress) throws -> Ingress {
+    let context = PathContext(
+      nginx: [], arguments: [["--entryPoints.inner.address=:81"]],
+      flags: TraefikFlags(in: KubernetesSetup()))
+    let path = IngressPath(
+      ingress.hostPaths(for: .standard)[0], of: ingress, .standard, as: .protected, context)
+    let addition = try #require(RouteOrder([path], beside: []).additions.first)
+    return try #require(
+      path.denial(
+        priority: addition.priority, isStrict: addition.isStrict, aliases: [], mayUseTLS: true))
   }
 
   @Test(
@@ -59,8 +65,8 @@ extension ControllerBench {
       ("/", "Prefix", ["router.priority": "1"], -1),
       ("/", "Prefix", ["router.priority": "high"], #"Host("a.io") && PathPrefix("/")"#.count - 1),
     ] as [(String, String, [String: String], Int)])
-  func sameRule(path: String, type: String, annotations: [String: String], priority: Int) {
-    let denial = denial(
+  func sameRule(path: String, type: String, annotations: [String: String], priority: Int) throws {
+    let denial = try denial(
       of: Ingress("admin", hosts: ["a.io"], path: path, type: type).with(annotations))
     let places = denial.hostPaths(for: .standard)
     #expect(places.map { [$0.host, $0.path.path, $0.path.pathType] } == [["a.io", path, type]])
@@ -74,46 +80,95 @@ extension ControllerBench {
       ("websecure", "websecure"), ("inner", "inner"), ("https", "web,websecure"),
       ("inner,http", "inner,web,websecure"),
     ])
-  func entryPoints(named: String, expected: String) {
+  func entryPoints(named: String, expected: String) throws {
     #expect(
-      denial(of: admin.with(["router.entrypoints": named]))[router: "entrypoints"] == expected)
+      try denial(of: admin.with(["router.entrypoints": named]))[router: "entrypoints"] == expected)
   }
 
-  @Test("muster adds nothing but one denial for each protected path of the standard provider")
+  @Test("Where Traefik's order is right, muster adds only a denial for each protected path")
   func nothingElse() async throws {
     let bench = try ControllerBench.running([
       Ingress("shop", hosts: ["a.io"]),
-      Ingress("login", hosts: ["a.io"], path: "/in", type: "Exact"),
       Ingress("vault", hosts: ["a.io"], path: "/vault").forNginx(["auth-type": "basic"]),
+      Ingress("typo", hosts: ["a.io"], path: "/typo").with(["router.middleware": "auth@file"]),
       Ingress("old", hosts: ["b.io"]).with([Ingress.classAnnotation: "public"]),
     ])
     try await bench.waitForAlert(with: "shop/old is not served", "ingressClassName")
     try await bench.settle()
     #expect(
-      try bench.ownRoutes("").map { $0.metadata.annotations["muster/guards"] } == [
-        "shop/admin", nil,
-      ])
+      try bench.ownRoutes("").map { $0.metadata.annotations["muster/guards"] ?? "" }.sorted()
+        == ["", "shop/admin", "shop/typo", "shop/vault"])
     #expect(!bench.api.writes.contains { $0.hasPrefix("update ingresses") })
   }
 
-  @Test("The setting changes the routes in both directions")
-  func setting() async throws {
+  @Test("A denial does not count for the TLS of a host with other options")
+  func denialBesideOptions() async throws {
+    let options = ["router.tls.options": "shop-family@kubernetescrd"]
     let bench = try ControllerBench.running([
-      Ingress("shop", hosts: ["a.io"]), Ingress("in", hosts: ["a.io"], path: "/in", type: "Exact"),
+      Ingress("photos", hosts: ["b.io"]).with(options).with(["router.entrypoints": "websecure"]),
+      Ingress("typo", hosts: ["b.io"])
+        .with(["router.entrypoints": "http", "router.middlewares": "https@file"]),
+      Ingress("clients", hosts: ["c.io"]).forNginx(["auth-tls-secret": "shop/clients"]),
     ])
-    for value in ["on", "off"] {
-      bench.host.state.settings["ingress.ranks"] = value
-      try await bench.settle()
-      #expect(try bench.ownRoutes("rank").count == (value == "on" ? 1 : 0))
-      #expect(try bench.ownRoutes("guard").count == 1)
-    }
+    try await bench.settle()
+    let denials = try bench.ownRoutes("guard").filter { $0.spec.rules[0].host != "a.io" }
+    let secure = denials.filter { $0.entryPoints.contains("websecure") }
+    #expect(denials.count == 3)
+    #expect(secure.map { $0[router: "tls.options"] } == ["shop-family@kubernetescrd"])
+  }
+
+  @Test(
+    "A password without effect fails health, and the guard closes it", arguments: [true, false])
+  func ignoredPassword(isGuarded: Bool) async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    bench.host.state.settings["ingress.guard"] = isGuarded ? "on" : "off"
+    try bench.api.put(Ingress("vault", hosts: ["b.io"]).with(["auth-type": "basic"]))
+    bench.start()
+    try await bench.waitForAlert(
+      with: isGuarded ? "vault gets a denial" : "vault is open to anybody")
+    #expect(try bench.failsHealth && bench.ownRoutes("deny").count == (isGuarded ? 1 : 0))
+    bench.api.remove(Ingress.self, "shop/vault")
+    try await bench.settle()
+    #expect(try bench.ownRoutes("deny") == [] && bench.alerts == [])
+  }
+
+  @Test("The ingress is not turned on if that would open a site")
+  func openSite() throws {
+    let vault = Ingress("vault", hosts: ["b.io"]).with(["auth-type": "basic"])
+    let reason = try #require(IngressController.openSite(among: [admin, vault], classes: []))
+    #expect(reason.contains("shop/vault would be open") && reason.contains("next: muster kubectl"))
+    #expect(IngressController.openSite(among: [admin, vault.forNginx()], classes: []) == nil)
+  }
+
+  @Test(
+    "A snippet counts as a protection only if it can keep somebody out",
+    arguments: [(#"more_set_headers "X-Frame-Options: DENY";"#, false), ("deny all;", true)])
+  func snippet(text: String, protects: Bool) {
+    let ingress = Ingress("shop", hosts: ["a.io"]).with(["configuration-snippet": text])
+    #expect((ProtectionGap(in: ingress, .standard, kubectl: "") != nil) == protects)
+  }
+
+  @Test("An Ingress of a second Traefik's class is kept from this one, until it changes its class")
+  func otherClass() async throws {
+    let bench = try ControllerBench(.ingressRoutes)
+    var other = Manifest<Kinds.IngressClass>(named: "internal")
+    other.body = ["spec": ["controller": "traefik.io/ingress-controller"]]
+    try bench.api.put(other)
+    try bench.api.edit(Ingress.self, "shop/admin") { $0.spec.ingressClassName = "internal" }
+    bench.start()
+    try await bench.settle()
+    #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] == "true")
+    #expect(try bench.ownRoutes("guard").isEmpty)
+    try bench.api.edit(Ingress.self, "shop/admin") { $0.spec.ingressClassName = "traefik" }
+    try await bench.settle()
+    #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] == nil)
   }
 
   @Test("A denial that Kubernetes refuses does not hold up the start of the ingress")
   func refusedDenial() async throws {
     let bench = try ControllerBench(.ingressRoutes)
-    bench.api.set(
-      .refuse("a policy says no"), for: "create ingresses \(denial(of: admin).metadata.name)")
+    let name = try denial(of: admin).metadata.name
+    bench.api.set(.refuse("a policy says no"), for: "create ingresses \(name)")
     bench.start()
     try await bench.wait(for: "the route of the probe") {
       ControllerCase.ingressRoutes.isDone(bench)
@@ -122,17 +177,15 @@ extension ControllerBench {
   }
 
   @Test(
-    "Health fails for a dropped route only if that is protected, and only in a new cluster",
-    arguments: [true, false], ["on", "off"])
-  func health(isProtected: Bool, ranks: String) async throws {
+    "Health fails for a dropped route only if that is protected", arguments: [true, false])
+  func health(isProtected: Bool) async throws {
     let annotations = isProtected ? ["router.middlewares": "auth@file"] : [:]
     let bench = try ControllerBench.running([
       Ingress("lost", in: "other", hosts: ["b.io"]).with(annotations)
     ])
-    bench.host.state.settings["ingress.ranks"] = ranks
     try await bench.waitForAlert(with: "other/lost is not served: there is no Service")
     try await bench.settle()
-    #expect(bench.failsHealth == (isProtected && ranks == "off"))
+    #expect(bench.failsHealth == isProtected)
   }
 
   @Test("Status counts the problems that it leaves out, and never leaves out the worst")
@@ -159,19 +212,18 @@ extension ControllerBench {
       [.standard, .nginx].filter { !IgnoredAnnotations.of(ingress, with: $0).isEmpty } == providers)
   }
 
-  @Test("One notice has all ignored annotations, and advises the class that follows them")
+  @Test("One notice has all ignored annotations, and advises no other class")
   func ignoredNotice() async throws {
     let bench = try ControllerBench.running([
       Ingress("shop", hosts: ["b.io"]).with(["server-alias": "c.io", "app-root": "/a"])
     ])
     try await bench.waitForAlert(with: "shop/shop", "app-root and server-alias")
-    #expect(bench.group.alerts.map { $0.fix.contains(#""ingressClassName":"nginx""#) } == [true])
+    #expect(bench.group.alerts.map { $0.fix.contains("ingressClassName") } == [false])
   }
 
-  @Test("cert-manager's solver is no protected path", arguments: ["on", "off"])
-  func solver(ranks: String) async throws {
+  @Test("cert-manager's solver is no protected path")
+  func solver() async throws {
     let bench = try ControllerBench(.ingressRoutes)
-    bench.host.state.settings["ingress.ranks"] = ranks
     for (name, list) in [("solver", "0.0.0.0/0,::/0"), ("wide", "10.0.0.0/8")] {
       try bench.api.put(Ingress(name, hosts: ["\(name).io"]).with(["whitelist-source-range": list]))
     }
@@ -195,7 +247,7 @@ extension ControllerBench {
     try await bench.wait(for: "its end") { bench.alerts.isEmpty }
   }
 
-  @Test("A route that Traefik lists without its password fails health")
+  @Test("A route that Traefik lists without its password is closed, and fails health")
   func lostPassword() async throws {
     let bench = try ControllerBench(.ingressRoutes)
     let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-type": "basic"])
@@ -203,32 +255,52 @@ extension ControllerBench {
     try bench.addTraefik()
     bench.listIngressesAsRoutes()
     bench.start()
-    try await bench.waitForAlert(with: "shop/vault is served without its password")
-    #expect(bench.failsHealth)
+    try await bench.waitForAlert(with: "shop/vault gets a denial", "has no password")
+    #expect(try bench.failsHealth && bench.ownRoutes("deny").count == 1)
     let routes = try #require(try bench.host.state.currentRoutes?())
     let protected = TraefikRoute(
       "Host(`b.io`) && PathPrefix(`/`)", on: "web", of: vault,
       ["middlewares": ["shop-vault-rule-0-path-0-basic-auth@kubernetesingressnginx"]])
     bench.host.state.currentRoutes = { routes.filter { $0.ingress != "shop/vault" } + [protected] }
-    try await bench.wait(for: "its end") { bench.alerts.isEmpty }
+    try await bench.wait(for: "its end") {
+      try bench.alerts.isEmpty && bench.ownRoutes("deny").isEmpty
+    }
   }
 
-  @Test("Lost client certificates fail health, whichever route of the host Traefik complains of")
+  @Test("A closed path stays closed while Traefik has not been heard, as after an upgrade")
+  func staysClosed() async throws {
+    let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-type": "basic"])
+    // Release 0.7.0 gives it the same name.
+    let name = "muster-deny-" + JSONValue.string("shop/vault b.io Prefix /").fingerprint
+    let bench = try ControllerBench.running([
+      vault, Ingress.managed(name, in: "kube-system", for: "routes"),
+    ])
+    try await bench.settle()
+    #expect(try bench.ownRoutes("deny").flatMap(\.spec.rules).map(\.host) == ["b.io"])
+  }
+
+  @Test("Lost client certificates close a site, until only its denial differs from it")
   func lostClientCertificates() async throws {
     let bench = try ControllerBench(.ingressRoutes)
-    let annotations = ["router.tls.options": "shop-clients@kubernetescrd"]
-    let vault = Ingress("vault", hosts: ["b.io"]).with(annotations)
+    let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-tls-secret": "shop/clients"])
     try bench.api.put(vault)
     try bench.addTraefik()
     bench.listIngressesAsRoutes()
     let listed = try #require(bench.host.state.currentRoutes)
+    let rule = "Host(`b.io`) && PathPrefix(`/`)"
     let complaint = "found different TLS options for routers, so using the default TLS options"
-    let other = TraefikRoute(
-      "Host(`b.io`) && PathPrefix(`/`)", on: "websecure", of: denial(of: vault),
-      ["error": [.string(complaint)]])
-    bench.host.state.currentRoutes = { try listed() + [other] }
+    let own = TraefikRoute(
+      rule, on: "websecure", of: vault,
+      ["tls": ["options": "shop-vault"], "error": [.string(complaint)]])
+    let routes: @Sendable () throws -> [TraefikRoute] = {
+      try listed().filter { $0.ingress != "shop/vault" } + [own]
+    }
+    bench.host.state.currentRoutes = { try routes() + [TraefikRoute(rule, on: "websecure")] }
     bench.start()
-    try await bench.waitForAlert(with: "shop/vault is served without its client certificates")
+    try await bench.waitForAlert(with: "shop/vault gets a denial", "lost its client certificates")
     #expect(bench.failsHealth)
+    #expect(try bench.ownRoutes("deny").map(\.entryPoints) == [["web", "websecure"]])
+    bench.host.state.currentRoutes = routes
+    try await bench.wait(for: "its end") { try bench.ownRoutes("deny").isEmpty }
   }
 }

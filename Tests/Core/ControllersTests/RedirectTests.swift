@@ -1,156 +1,131 @@
-import ControllerKit
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
 import Membership
 import Platform
+import Projections
 import Testing
-import TraefikReports
 
 @testable import IngressRules
 
+private let asking = ["muster/redirect": "true"]
+
 extension ControllerBench {
-  fileprivate var redirected: [String] {
-    api[Ingress.self, "kube-system/muster-redirect"]?.spec.rules.map(\.host) ?? []
+  /// The hosts of muster's redirects, and the paths of those that are not for a whole host.
+  fileprivate func redirects() throws -> [String] {
+    try api.objects(Ingress.all).filter { $0.isOwnRoute }
+      .filter { $0[router: "middlewares"]?.hasPrefix("https@file") == true }
+      .flatMap { route in
+        route.spec.rules.map {
+          $0.host + (route.priority == OwnRoutes.highPriority ? "" : $0.paths[0].path)
+        }
+      }.sorted()
   }
 
-  fileprivate func waitForRedirects(_ hosts: String...) async throws {
-    try await wait(for: "redirects for \(hosts)") { redirected == hosts }
+  fileprivate var files: [String: String] {
+    api[ConfigMap.self, "kube-system/muster-ingress"]?.data ?? [:]
   }
 
-  /// Has an Ingress without a path ask for `*.a.io`.
-  fileprivate func addWildcard(above sites: [Ingress]) throws {
-    host.state.settings["acme.dns"] = "exec"
-    var wildcard = Ingress(named: "all", in: "kube-system")
-    wildcard.spec.rules = [.init(host: "*.a.io", paths: [])]
-    wildcard.spec.tls = [.init(hosts: ["*.a.io"], secretName: "all-tls")]
-    for ingress in sites + [wildcard] { try api.put(ingress) }
+  fileprivate static func withRedirects(_ ingresses: [Ingress], files: [String: String] = [:])
+    throws -> ControllerBench
+  {
+    let bench = try ControllerBench(.ingressRoutes)
+    var map = ConfigMap.managed("muster-ingress", in: "kube-system")
+    map.data = files
+    try bench.api.put(map)
+    for ingress in ingresses { try bench.api.put(ingress) }
+    return bench
   }
 }
 
-/// Each bench begins with the site shop.example, which gets a certificate.
+/// Returns the redirect as release 0.7.0 has stored it.
+private func storedRedirect(_ hosts: String...) -> Ingress {
+  OwnRoutes.route(
+    "muster-redirect", for: "certificates", hosts: hosts, .init("/", to: OwnRoutes.noBackend),
+    priority: OwnRoutes.highPriority
+  ).with(["router.entrypoints": "web", "router.middlewares": "https@file"])
+}
+
 @Suite struct RedirectTests {
-  @Test("A site behind a proxy has no redirect, also while it does not answer")
-  func proxy() async throws {
+  @Test("A certificate brings no redirect")
+  func notInferred() async throws {
     let bench = try ControllerBench(.certificates)
-    let check = Errand.ingress(.findProxy(host: "shop.example"))
-    bench.host.state.results[check] = .success(.isProxied(true))
     bench.start()
-    try await bench.waitForAlert(with: "a proxy")
-    bench.host.state.results[check] = .success(.isProxied(nil))
-    let count = bench.host.errands.value.count { $0 == check }
-    try await bench.wait(for: "further checks") {
-      bench.host.errands.value.count { $0 == check } > count + 1
-    }
-    #expect(!bench.api.writes.contains("create ingresses muster-redirect"))
-    bench.host.state.results[check] = nil
-    try await bench.waitForRedirects("shop.example")
-    try await bench.wait(for: "the end of the notice") { bench.alerts.isEmpty }
+    try await bench.wait(for: "the certificate") { ControllerCase.certificates.isDone(bench) }
+    try await bench.settle()
+    #expect(try bench.redirects() == [])
   }
 
-  @Test("A wildcard redirects the sites below it that have HTTPS, and do not refuse")
-  func wildcard() async throws {
-    let bench = try ControllerBench(.certificates)
-    try bench.addWildcard(above: [
-      Ingress("blog", hosts: ["blog.a.io"]),
-      Ingress("plain", hosts: ["plain.a.io"]).with(["muster/redirect": "false"]),
-      Ingress("printer", hosts: ["printer.a.io"]).with(["router.entrypoints": "web"]),
-    ])
-    bench.listIngressesAsRoutes(and: [
-      TraefikRoute("Host(`gate.a.io`)", on: "web"),
-      TraefikRoute("Host(`crd.a.io`)", on: "websecure"),
-      TraefikRoute("Host(`no_name.a.io`)", on: "websecure"),
+  @Test("The annotation redirects its own paths, and keeps their protection for a trusted proxy")
+  func ownPaths() async throws {
+    let bench = try ControllerBench.withRedirects([
+      Ingress("blog", hosts: ["b.io"], path: "/blog")
+        .with(asking).with(["router.middlewares": "login@file"]),
+      Ingress("hook", hosts: ["b.io"]),
     ])
     bench.start()
-    try await bench.waitForRedirects("blog.a.io", "crd.a.io", "shop.example")
-  }
-
-  @Test("An earlier release's redirect of a whole wildcard stays until it would end a site")
-  func earlierWildcard() async throws {
-    let bench = try ControllerBench(.certificates)
-    try bench.addWildcard(above: [Ingress("blog", hosts: ["blog.a.io"])])
-    bench.start()
-    try await bench.waitForRedirects("blog.a.io", "shop.example")
-    try bench.api.edit(Ingress.self, "kube-system/muster-redirect") {
-      $0.spec.rules[0].host = "*.a.io"
-    }
-    try await bench.waitForRedirects("*.a.io", "blog.a.io", "shop.example")
-    try bench.api.put(Ingress("printer", hosts: ["p.a.io"]).with(["router.entrypoints": "web"]))
-    try await bench.waitForRedirects("blog.a.io", "shop.example")
-  }
-
-  @Test("A redirect stays while Traefik does not answer, and none begins")
-  func silence() async throws {
-    let bench = try ControllerBench(.certificates)
-    bench.start()
-    try await bench.waitForRedirects("shop.example")
-    bench.host.state.currentRoutes = nil
-    try bench.addWildcard(above: [Ingress("blog", hosts: ["blog.a.io"])])
-    try await bench.wait(for: "the certificate") {
-      bench.api[KeySecret.self, "kube-system/all-tls"] != nil
-    }
     try await bench.settle()
-    #expect(bench.redirected == ["shop.example"])
+    #expect(try bench.redirects() == ["b.io/blog"])
+    let route = try #require(try bench.ownRoutes("https").first)
+    #expect(route[router: "middlewares"] == "https@file,login@file" && route.entryPoints == ["web"])
+    try bench.api.edit(Ingress.self, "shop/blog") { $0 = $0.with(["muster/redirect": "false"]) }
+    try await bench.wait(for: "its end") { try bench.redirects().isEmpty }
   }
 
-  @Test(
-    "In a new cluster, one Ingress keeps its host from the redirect", arguments: [true, false])
-  func refusal(isNew: Bool) async throws {
-    let bench = try ControllerBench(.certificates)
-    if isNew { bench.makeIngressNew() }
+  @Test("A rule without a path redirects its host; with a trusted proxy, by a rule in a file")
+  func wholeHost() async throws {
+    var gate = Ingress(named: "gate", in: "shop").with(asking)
+    gate.spec.rules = [.init(host: "gate.io", paths: [])]
+    let bench = try ControllerBench.withRedirects([gate])
     bench.start()
-    try await bench.waitForRedirects("shop.example")
-    try bench.api.put(
-      Ingress("hook", hosts: ["shop.example"], path: "/hook").with(["muster/redirect": "false"]))
     try await bench.settle()
-    #expect(bench.redirected == (isNew ? [] : ["shop.example"]))
+    #expect(try bench.redirects() == ["gate.io"] && bench.files.isEmpty)
+    bench.host.state.settings["traefik.entryPoints.web.forwardedHeaders.trustedIPs"] = "10.0.0.50"
+    try await bench.settle()
+    #expect(try bench.redirects() == [])
+    #expect(bench.files.values.contains { $0.contains("(Host(`gate.io`)) && !HeaderRegexp") })
   }
 
-  @Test("A host with a path that only HTTP has loses its redirect, and is named")
-  func plainPath() async throws {
-    let bench = try ControllerBench(.certificates)
+  @Test("The redirects of release 0.7.0 become annotations, once", arguments: [true, false])
+  func inherited(isInFile: Bool) async throws {
+    let sites = [
+      Ingress("blog", hosts: ["b.io"]), Ingress("both", hosts: ["c.io", "proxied.io"]),
+      Ingress("old", hosts: ["d.io"]).forNginx(), Ingress("plain", hosts: ["e.io"]),
+    ]
+    let file = ["muster-redirect.yaml": "rule: '(Host(`b.io`) || Host(`c.io`) || Host(`d.io`))'"]
+    let bench = try ControllerBench.withRedirects(
+      sites + (isInFile ? [] : [storedRedirect("b.io", "c.io", "d.io")]),
+      files: isInFile ? file : [:])
     bench.start()
-    try await bench.waitForRedirects("shop.example")
-    try bench.api.put(
-      Ingress("hook", hosts: ["shop.example"], path: "/hook").with(["router.entrypoints": "web"]))
-    try await bench.waitForAlert(with: "shop/shop has no redirect", "only HTTP", "/hook")
-    try await bench.waitForRedirects()
+    try await bench.settle()
+    let annotated = try bench.api.objects(Ingress.all).filter(\.asksForRedirect)
+    #expect(annotated.map(\.fullName).sorted() == ["kube-system/redirects", "shop/blog"])
+    #expect(try bench.redirects() == ["b.io/", "c.io", "d.io"] && bench.files.isEmpty)
+
+    try bench.api.edit(Ingress.self, "shop/blog") { $0.metadata.annotations = [:] }
+    bench.api.remove(Ingress.self, "kube-system/redirects")
+    try await bench.settle()
+    #expect(try bench.redirects() == [])
   }
 
-  @Test(
-    "A route that only HTTP has counts for the hosts whose requests it can get",
-    arguments: [
-      ("Host(`a.io`)", "Host(`a.io`) && PathPrefix(`/`)", false),
-      ("Host(`b.io`)", "Host(`a.io`) && PathPrefix(`/app`)", false),
-      ("Host(`A.io`) && Path(`/x`)", "Host(`a.io`)", true),
-      ("PathPrefix(`/x`)", "Host(`a.io`)", false),
-      ("PathPrefix(`/x`)", "Host(`a.io`) && PathPrefix(`/app`)", true),
-      (#"HostRegexp(`^[a-z0-9-\.]+\.io$`)"#, "Host(`a.io`) && PathPrefix(`/app`)", true),
-      (#"HostRegexp(`^[a-z0-9-\.]+\.org$`)"#, "Host(`a.io`) && PathPrefix(`/app`)", false),
+  @Test("An inherited redirect stays while Kubernetes refuses the annotation")
+  func refusedAnnotation() async throws {
+    let bench = try ControllerBench.withRedirects([
+      Ingress("blog", hosts: ["b.io"]), storedRedirect("b.io"),
     ])
-  func lostRoute(plain: String, secure: String, isLost: Bool) {
-    let evidence = HTTPSEvidence([
-      TraefikRoute(plain, on: "web"), TraefikRoute(secure, on: "websecure"),
-    ])
-    #expect((evidence.lostRoute(on: "a.io") != nil) == isLost)
+    bench.api.set(.refuse("a policy says no"), for: "update ingresses blog")
+    bench.start()
+    try await bench.waitForAlert(with: "a policy says no")
+    #expect(try bench.redirects() == ["b.io"])
   }
 
-  @Test("With a trusted proxy, only a rule that asks for its header redirects")
-  func trustedProxy() async throws {
-    let bench = try ControllerBench(.certificates)
-    try bench.api.put(ConfigMap.managed("muster-ingress", in: "kube-system"))
+  @Test("The annotation is named where the class nginx does otherwise")
+  func nginx() async throws {
+    var site = Ingress("blog", hosts: ["b.io"]).forNginx(["muster/redirect": "false"])
+    site.spec.tls = [.init(hosts: [], secretName: "blog-tls")]
+    let bench = try ControllerBench.withRedirects([site])
     bench.start()
-    try await bench.waitForRedirects("shop.example")
-    var files: [String] {
-      Array((bench.api[ConfigMap.self, "kube-system/muster-ingress"]?.data ?? [:]).values)
-    }
-    let flag = "traefik.entryPoints.web.forwardedHeaders.trustedIPs"
-    bench.host.state.settings[flag] = "10.0.0.50"
-    try await bench.settle()
-    #expect(bench.redirected == [])
-    #expect(files.contains { $0.contains("(Host(`shop.example`)) && !HeaderRegexp") })
-    bench.host.state.settings[flag] = nil
-    try await bench.settle()
-    #expect(bench.redirected == ["shop.example"] && files == [])
+    try await bench.waitForAlert(with: "shop/blog", "muster/redirect")
+    #expect(bench.group.alerts.map { $0.fix.contains("/ssl-redirect=false") } == [true])
   }
 }

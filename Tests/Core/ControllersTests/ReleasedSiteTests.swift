@@ -38,7 +38,9 @@ import Testing
     try bench.api.put(recorded("ConfigMap", by: release) as ConfigMap)
     bench.clock.timeOfDay.replace(by: issued.start + .seconds(86_400))
     bench.start()
-    try await bench.wait(for: "the redirect") { ControllerCase.certificates.isDone(bench) }
+    try await bench.wait(for: "the first pass") {
+      bench.api[Service.self, "kube-system/muster-acme"] != nil
+    }
     try await bench.settle()
     #expect(bench.orders.isEmpty)
 

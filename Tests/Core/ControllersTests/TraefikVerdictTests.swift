@@ -55,11 +55,10 @@ extension ControllerBench {
     _ ingresses: Ingress..., version: String = TraefikRoute.newestTestedVersion
   ) throws -> ControllerBench {
     let example = ControllerCase(
-      controller: IngressRouteController(ranks: RankedRoutes()), request: "",
+      controller: IngressRouteController(), request: "",
       prepare: { try $0.enableIngress() },
       isDone: { _ in true })
     let bench = try ControllerBench(example)
-    bench.host.state.settings["ingress.guard"] = "on"
     bench.host.state.routes = try Recording(version: version).routers().map(TraefikRoute.init)
     bench.host.state.traefikLog = try Recording(version: version).log()
     try bench.addTraefik(version: version)
@@ -114,10 +113,9 @@ extension ControllerBench {
     try await bench.waitForAlert(with: "board.example", "default-none")
   }
 
-  @Test("A dropped route with a middleware fails the health of a new cluster")
+  @Test("A dropped route with a middleware fails health")
   func health() async throws {
     let bench = try ControllerBench.withTraefik(Recording.admin, Recording.site("port"))
-    bench.makeIngressNew()
     try await bench.wait(for: "three alerts") { bench.alerts.count == 3 }
     let failing = bench.group.alerts.filter { $0.kind == Alert.kubernetes }
     #expect(failing.count == 2 && !failing.contains { $0.subject == "default/port" })
@@ -130,78 +128,23 @@ extension ControllerBench {
     #expect(TraefikRoute(router).errors == ["error parsing BasicUser: (a line of the Secret)"])
   }
 
-  @Test("A denial follows the priorities that Traefik has given, not muster's estimate")
-  func priorities() async throws {
-    let bench = try ControllerBench.withTraefik(Recording.admin, Recording.site("shop"))
-    func waitForDenial(at priority: Int) async throws {
-      try await bench.wait(for: "the denial at \(priority)") {
-        try bench.ownRoutes("guard").map(\.priority) == [priority]
-      }
+  @Test("muster expects the priorities that Traefik gives", arguments: Recording.versions)
+  func priorities(version: String) throws {
+    let routes = try Recording(version: version).routers().map(TraefikRoute.init)
+    let rewrite = Recording.site("rewrite", path: "/app")
+      .forNginx(["rewrite-target": "/", "server-alias": "other.example"])
+    let sites = [Recording.admin, Recording.site("office").forNginx(), rewrite]
+    // The recording has strict prefixes.
+    var setup = KubernetesSetup()
+    setup.settings["traefik.providers.kubernetesingress.strictprefixmatching"] = .init(
+      "true", at: 1)
+    let context = PathContext(nginx: [], arguments: [], flags: TraefikFlags(in: setup))
+    for site in sites {
+      let provider: IngressProvider = site.className == "nginx" ? .nginx : .standard
+      let path = IngressPath(
+        site.hostPaths(for: provider)[0], of: site, provider, as: .open, context)
+      #expect(routes.first { $0.ingress == site.fullName }?.priority == path.highest)
     }
-    try await waitForDenial(at: 40)
-    bench.host.state.routes = try Recording().routers().map { router in
-      let isShop = router["name"] == "default-shop-shop-example@kubernetes"
-      return TraefikRoute(isShop ? router.merged(with: ["priority": 50]) : router)
-    }
-    try await waitForDenial(at: 51)
-  }
-
-  @Test("A site is called closed only while a request shows that")
-  func closed() async throws {
-    var vault = Recording.site("vault")
-    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
-    let bench = try ControllerBench.withTraefik(vault)
-    try await bench.waitForAlert(with: "default/vault gets a rule that denies its requests")
-    bench.host.state.pageStatus = 403
-    try await bench.waitForAlert(with: "default/vault answers with 403")
-    bench.host.state.pageStatus = 200
-    try await bench.waitForAlert(with: "may be open", "https://vault.example/muster-check")
-  }
-
-  @Test("One open path is enough to keep a site from being called closed")
-  func everyPath() async throws {
-    var vault = Recording.site("vault")
-    vault.spec.rules += Recording.site("vault", path: "/files").spec.rules
-    vault.metadata.annotations[Ingress.nginxPrefix + "auth-type"] = "basic"
-    let bench = try ControllerBench.withTraefik(vault)
-    let url = "http://vault.example/files/muster-check"
-    bench.host.state.results[.ingress(.request(url, at: .ipv4(0x0a00_0001)))] = .success(
-      .status(200))
-    bench.host.state.pageStatus = 403
-    try await bench.waitForAlert(with: "may be open", url)
-  }
-
-  @Test("A default backend that would lack its password is denied, and the other paths are not")
-  func defaultBackend() async throws {
-    var vault = Recording.site("vault", path: "/files")
-      .forNginx(["auth-type": "basic", "auth-secret": "auth"])
-    vault.spec.defaultBackend = .init(service: "web", port: 80)
-    let bench = try ControllerBench.withTraefik(vault)
-    try bench.api.put(Secret(named: "auth", in: "default"))
-    try await bench.waitForAlert(with: "default/vault", "at its defaultBackend")
-    try await bench.wait(for: "one denial") {
-      try bench.ownRoutes("deny").flatMap(\.spec.rules).flatMap(\.paths).map(\.path) == ["/"]
-    }
-  }
-
-  @Test("An IngressRoute that would cost a host its client certificates closes that host")
-  func foreignConflict() async throws {
-    var strict = Recording.site("api")
-    strict[router: "tls.options"] = "default-strict@kubernetescrd"
-    let bench = try ControllerBench.withTraefik(strict)
-    bench.host.state.routes = try Recording().routers().map {
-      let secure: JSONValue = ["entryPoints": ["websecure"], "tls": ["options": "default"]]
-      return TraefikRoute($0.merged(with: secure))
-    }
-    try await bench.waitForAlert(with: "default/api", "another route serves api.example")
-  }
-
-  @Test("So does a wildcard that is as long as the host")
-  func tiedWildcard() async throws {
-    var strict = Ingress("strict", in: "default", hosts: ["a.example"])
-    strict[router: "tls.options"] = "default-strict@kubernetescrd"
-    let bench = try ControllerBench.withTraefik(strict, Ingress("all", hosts: ["*.example"]))
-    try await bench.waitForAlert(with: "default/strict", "another route serves a.example")
   }
 
   @Test("All versions of Traefik give muster the same routes and errors")
@@ -237,32 +180,12 @@ extension ControllerBench {
     #expect(route.arguments(of: "Host") == hosts && route.excludedHosts == excluded)
   }
 
-  /// Traefik's source after 3.7.15 builds such a rule, and its length is its priority.
-  @Test("A rule for any host that excludes the hosts of the class nginx takes no site's requests")
-  func excludedHosts() async throws {
-    let fallback = Ingress("fallback", in: "default", hosts: [""], path: "/").forNginx()
-    let office = Recording.site("office").forNginx(["whitelist-source-range": "10.0.0.0/8"])
-    let bench = try ControllerBench.withTraefik(fallback, office, Recording.site("shop"))
-    let rule = #"PathPrefix("/") && !(Host("office.example") || Host("other.example"))"#
-    let change = JSONValue(fields: ["rule": .string(rule), "priority": .number(rule.count)])
-    bench.host.state.routes = try Recording().routers().map { router in
-      let isFallback = router["name"] == "default-fallback-rule-0-path-0@kubernetesingressnginx"
-      return TraefikRoute(isFallback ? router.merged(with: change) : router)
-    }
-    try await bench.wait(for: "a higher route for the shop") {
-      try bench.ownRoutes("rank").map(\.priority) == [rule.count + 1]
-    }
-    try await bench.nextPass()
-    #expect(try bench.ownRoutes("deny").isEmpty && bench.ownRoutes("guard").isEmpty)
-  }
-
   @Test("A Traefik that cannot be asked is named, and no Ingress is blamed for it")
   func silence() async throws {
     let bench = try ControllerBench.withTraefik(Recording.site("shop"))
     bench.host.state.routes = nil
     try await bench.waitForAlert(with: "muster cannot ask Traefik")
     #expect(bench.group.alerts.map(\.kind) == [Alert.ingress])
-    bench.makeIngressNew()
     try bench.api.put(Recording.admin)
     try await bench.wait(for: "a failing health, since a protection cannot be checked") {
       bench.group.alerts.map(\.kind) == [Alert.kubernetes]

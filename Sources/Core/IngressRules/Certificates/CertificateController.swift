@@ -14,7 +14,6 @@ struct CertificateController: Controller {
   let name = "certificates"
   private var notices = IngressNotices(
     condition: ConditionID("certificate", kind: Alert.ingress), reason: "NoCertificate")
-  private var traefik = TraefikObservation()
 
   mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
@@ -27,21 +26,20 @@ struct CertificateController: Controller {
     if setup.has(.ingress) {
       guard let providers = IngressProviders(isWanted: true, &pass) else { return }
       routes = serve(ingresses, own: own, providers, &plan, &pass)
-      // Only a redirect needs Traefik's routes.
-      if !plan.redirects.wanted.isEmpty { traefik.update(ingresses, providers, &pass) }
     }
-    if plan.redirects.wanted.isEmpty, pass.isComplete { traefik = TraefikObservation() }
-    var redirects = Redirects(plan.redirects, among: ingresses, traefik, &pass)
-    routes += redirects.plan(&pass)
-    // A redirect must not go because a list is not known.
+    // A route must not go because a list is not known.
     guard pass.isComplete else { return }
     plan.followOrders(&pass)
     ChallengeRoute.keepService(if: setup.has(.ingress) && setup[\.acmeEmail] != nil, &pass)
     if setup[\.acmeDNS] == nil { routes += ChallengeRoute.ingresses(for: plan.orderedNames(&pass)) }
     routes.removeAll(where: \.spec.rules.isEmpty)
     OwnRoutes.write(routes, for: Self.purpose, among: ingresses, &pass)
+    // `InheritedRedirects` deletes this one, once the annotations have taken its place.
+    if setup.has(.ingress), let inherited = ingresses[InheritedRedirects.fullName] {
+      routes.append(inherited)
+    }
     OwnRoutes.delete(allBut: routes, for: Self.purpose, among: ingresses, &pass)
-    notices.report(plan.problems + redirects.problems, &pass)
+    notices.report(plan.problems, &pass)
   }
 
   /// Plans for each Secret that Traefik is to serve, and returns the Ingresses that this takes.
@@ -56,7 +54,6 @@ struct CertificateController: Controller {
     var routes: [Ingress] = []
     let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
     if isInUse { plan.problems = certificates.problems }
-    plan.redirects.refused = certificates.unredirected
     for desired in certificates.all where isInUse {
       let issued = own[desired.fullName].flatMap(DeliveredCertificate.init)
       let earlier = desired.ingress.spec.tls.map(\.secretName).prefix { $0 != desired.secret }

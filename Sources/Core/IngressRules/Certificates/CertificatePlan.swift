@@ -12,7 +12,6 @@ struct CertificatePlan {
   private static let routeRetention = Duration.seconds(60)
 
   var problems: [IngressProblem] = []
-  var redirects = RedirectWishes()
   private let setup: KubernetesSetup
   /// In whole seconds, like the times in the records.
   private let now: Timestamp
@@ -59,12 +58,6 @@ struct CertificatePlan {
     needed.formUnion(held.values.map(\.name))
     let earlier = problems.count
     let names = permittedNames(of: desired, among: certificates, holding: Set(held.keys), pass)
-    // A Secret may come back by an undo, long after its record has gone.
-    let secured = Set(held.keys).union(names.filter { issued?.names.contains($0) == true })
-    let expected = secured.union(names)
-    let redirected = desired.redirected.filter { HostName.covers(expected, $0.key) }
-    redirects.wanted.merge(redirected) { first, _ in first }
-    redirects.secured.formUnion(desired.redirected.keys.filter { HostName.covers(secured, $0) })
     if setup[\.acmeEmail] != nil, var record = order(names, for: desired, having: issued, &pass) {
       // The other names do not wait for a bad one.
       while record.term == nil, record.blamed.contains(where: record.names.contains) {

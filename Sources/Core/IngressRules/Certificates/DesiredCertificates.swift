@@ -8,8 +8,6 @@ struct DesiredCertificate {
   let ingress: Ingress
   let secret: String
   var names: Set<String> = []
-  /// The hosts that redirect to HTTPS once they have a certificate, with an Ingress of each.
-  var redirected: [String: Ingress] = [:]
   /// The annotations `muster/retry`, whose change ends a back-off.
   var retries = ""
 
@@ -29,8 +27,6 @@ struct DesiredCertificates {
 
   private(set) var all: [DesiredCertificate] = []
   private(set) var problems: [IngressProblem] = []
-  /// The hosts that one of their Ingresses keeps from the redirect.
-  private(set) var unredirected: Set<String> = []
   /// The namespaces with a route for each host, and for some host below each wildcard.
   private var serving: [String: Set<String>] = [:]
   private var servingBelow: [String: Set<String>] = [:]
@@ -46,10 +42,12 @@ struct DesiredCertificates {
     var bySecret: [String: DesiredCertificate] = [:]
     for ingress in ingresses where !ingress.isOwnRoute {
       let namespace = ingress.metadata.namespace
-      for rule in ingress.spec.rules where !rule.host.isEmpty { note(rule.host, in: namespace) }
-      guard let provider = providers.provider(of: ingress), !ingress.metadata.isEnding else {
-        continue
+      // An Ingress without paths and certificates only asks for a redirect.
+      for rule in ingress.spec.rules
+      where !rule.host.isEmpty && !(rule.paths.isEmpty && ingress.spec.tls.isEmpty) {
+        note(rule.host, in: namespace)
       }
+      guard providers.provider(of: ingress) != nil, !ingress.metadata.isEnding else { continue }
       guard !isLeftAlone(ingress, hasCertManager: hasCertManager, &pass) else {
         taken.formUnion(ingress.spec.tls.map { "\(namespace)/\($0.secretName)" })
         continue
@@ -60,10 +58,6 @@ struct DesiredCertificates {
           ?? DesiredCertificate(ingress: ingress, secret: tls.secretName)
         let hosts = ingress.spec.rules.map(\.host).filter { !$0.isEmpty }
         desired.names.formUnion(tls.hosts.isEmpty ? hosts : tls.hosts)
-        // The provider for nginx redirects by itself.
-        if provider == .standard, ingress.wantsRedirect {
-          for host in hosts { desired.redirected[host] = ingress }
-        }
         desired.retries += ingress.metadata.annotations["muster/retry"] ?? ""
         bySecret[desired.fullName] = desired
       }
@@ -71,21 +65,6 @@ struct DesiredCertificates {
     noteOtherRoutes(providers, &pass)
     guard pass.isComplete else { return nil }
     all = bySecret.filter { !taken.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
-    unredirected = Set(
-      ingresses.unsorted.filter(\.refusesRedirect).flatMap(\.spec.rules).map(\.host))
-    if providers.hasRanks {
-      let insisting = insistingHosts
-      unredirected = unredirected.filter { !HostName.covers(insisting, $0) }
-    }
-  }
-
-  /// In an older cluster, an Ingress that serves these hosts has them redirected, whatever another
-  /// one says. An Ingress that only asks for a wildcard does not.
-  private var insistingHosts: Set<String> {
-    let insisting = all.flatMap(\.redirected).filter { host, ingress in
-      !host.hasPrefix("*") || ingress.spec.rules.contains { $0.host == host && !$0.paths.isEmpty }
-    }
-    return Set(insisting.map(\.key))
   }
 
   private mutating func isLeftAlone(
@@ -140,13 +119,4 @@ struct DesiredCertificates {
     if name.hasPrefix("*") { return servingBelow[name] ?? [] }
     return (serving[name] ?? []).union(serving[HostName.wildcard(above: name)] ?? [])
   }
-}
-
-extension Ingress {
-  fileprivate var refusesRedirect: Bool {
-    let answers = [metadata.annotations["muster/redirect"], self[nginx: "ssl-redirect"]]
-    return answers.contains { $0.flatMap(TypedValue.truth) == false }
-  }
-
-  fileprivate var wantsRedirect: Bool { !refusesRedirect && entryPoints.contains("websecure") }
 }

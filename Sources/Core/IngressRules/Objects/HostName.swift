@@ -9,6 +9,11 @@ package enum HostName {
     names.contains(host) || names.contains(wildcard(above: host))
   }
 
+  /// Returns whether some request is for both hosts. An empty one stands for any host.
+  static func overlap(_ one: String, _ other: String) -> Bool {
+    one.isEmpty || other.isEmpty || covers([one], other) || covers([other], one)
+  }
+
   /// Returns whether the API server takes it as the host of a rule. It refuses an IP address.
   static func fitsRule(_ host: String) -> Bool {
     NodeName.rfc1123Error(String(host.trimmingPrefix("*."))) == nil

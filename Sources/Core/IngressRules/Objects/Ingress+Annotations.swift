@@ -9,6 +9,7 @@ extension Ingress {
   package static let classAnnotation = "kubernetes.io/ingress.class"
   package static let traefikPrefix = "traefik.ingress.kubernetes.io/"
   package static let nginxPrefix = "nginx.ingress.kubernetes.io/"
+  static let redirectAnnotation = "muster/redirect"
 
   package static let usualEntryPoints = ["web", "websecure"]
   /// The type of a path whose meaning the provider chooses.
@@ -44,6 +45,27 @@ extension Ingress {
       return nil
     }
     return max(min(number, Int.max / 2), Int.min / 2)
+  }
+
+  /// Whether it asks muster to redirect plain HTTP to HTTPS.
+  var asksForRedirect: Bool {
+    metadata.annotations[Self.redirectAnnotation].flatMap(TypedValue.truth) == true
+  }
+
+  /// Whether the standard provider serves it only by TLS, on all of its entry points.
+  var asksForTLS: Bool {
+    self[router: "tls"].flatMap(TypedValue.truth)
+      ?? metadata.annotations.keys.contains { $0.hasPrefix(Self.traefikPrefix + "router.tls.") }
+  }
+
+  /// Whether its paths are regular expressions with the class `nginx`.
+  var asksForPatterns: Bool {
+    isOn(nginx: "use-regex") || self[nginx: "rewrite-target"]?.isEmpty == false
+  }
+
+  /// The further hosts of its rules with the class `nginx`.
+  var aliases: [String] {
+    TypedValue.items(self[nginx: "server-alias"]?.lowercased() ?? "").filter { !$0.isEmpty }
   }
 
   /// Whether only the old annotation names its class. The standard provider takes no other name

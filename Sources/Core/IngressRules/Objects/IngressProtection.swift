@@ -25,10 +25,15 @@ package enum IngressProtection {
   static let allowLists = (ofNginx + ofNeither).filter {
     $0.hasSuffix("whitelist-source-range") || $0.contains("/allow")
   }
-  /// A snippet may have any rule. The provider for nginx serves no Ingress with one.
+  /// The provider for nginx serves no Ingress with one of these.
   package static let snippets = ["configuration-snippet", "server-snippet", "auth-snippet"].map {
     Ingress.nginxPrefix + $0
   }
+
+  /// A snippet counts as a protection if it has one of these. Most only set headers.
+  static let restrictingWords = [
+    "deny", "return", "rewrite", "internal", "auth_", "secure_link", "ssl_", "lua", "include",
+  ]
 
   /// nginx's patterns can have these, and Traefik drops a route with one.
   package static let lookarounds = ["(?=", "(?!", "(?<=", "(?<!"]
@@ -40,18 +45,25 @@ package enum IngressProtection {
 
   /// Returns whether an Ingress has a protection that is meant for a provider.
   static func protects(_ ingress: Ingress, with provider: IngressProvider) -> Bool {
-    (provider == .nginx ? ofNginx + snippets : ofTraefik).contains { restricts($0, of: ingress) }
+    let keys = provider == .nginx ? ofNginx + snippets : ofTraefik + misspelledKeys(of: ingress)
+    return keys.contains { restricts($0, of: ingress) }
+  }
+
+  /// Traefik drops an Ingress with an annotation like `router.middleware`.
+  private static func misspelledKeys(of ingress: Ingress) -> [String] {
+    ingress.metadata.annotations.keys.filter { $0.hasPrefix(Ingress.traefikPrefix + "router.mid") }
   }
 
   private static func restricts(_ key: String, of ingress: Ingress) -> Bool {
     guard let value = ingress.metadata.annotations[key], !value.isEmpty else { return false }
+    if snippets.contains(key) { return restrictingWords.contains { value.contains($0) } }
     return !allowLists.contains(key) || !admitsEverybody(value)
   }
 
   /// Returns the annotations that may keep strangers out, and the namespace in which they hold. It
   /// is empty for an Ingress without any.
   package static func annotations(of ingress: Ingress) -> [String: String] {
-    let keys = ofNginx + snippets + ofTraefik + ofNeither
+    let keys = ofNginx + snippets + ofTraefik + ofNeither + misspelledKeys(of: ingress)
     let given = ingress.metadata.annotations.filter { restricts($0.key, of: ingress) }
     guard keys.contains(where: given.keys.contains) else { return [:] }
     return given.filter { keys.contains($0.key) || $0.key.hasPrefix(Ingress.nginxPrefix + "auth-") }

@@ -15,14 +15,6 @@ struct IngressCheck {
     IngressProblem(of: ingress, "is not served: \(reason)", fix: fix, isDropped: true)
   }
 
-  func changeOfClass(to name: String, _ pass: ControllerPass) -> String {
-    let old = ingress.metadata.annotations[Ingress.classAnnotation].map { _ in
-      #""metadata":{"annotations":{"\#(Ingress.classAnnotation)":null}},"#
-    }
-    let patch = #"{\#(old ?? "")"spec":{"ingressClassName":"\#(name)"}}"#
-    return "\(pass.command("patch", ingress)) -p '\(patch)'"
-  }
-
   /// For one that is not for muster's Traefik. Returns nil if another controller may serve it.
   func lackOfController(_ pass: ControllerPass) -> IngressProblem? {
     guard ingress.status.loadBalancer.ingress.isEmpty else { return nil }
@@ -33,7 +25,7 @@ struct IngressCheck {
     guard providers.classes[ingress.className] != nil else {
       return unserved(
         "no controller has the class \(quoted(ingress.className))",
-        fix: changeOfClass(to: IngressController.classes[0], pass))
+        fix: ingress.changeOfClass(to: IngressController.classes[0], kubectl: pass.kubectl))
     }
     guard ingress.className == IngressProviders.nginxClass else { return nil }
     return IngressProblem(
@@ -45,7 +37,7 @@ struct IngressCheck {
     guard provider == .standard, ingress.hasUnreadClass else { return nil }
     return unserved(
       "Traefik takes the class \(quoted(ingress.className)) only from ingressClassName",
-      fix: changeOfClass(to: ingress.className, pass))
+      fix: ingress.changeOfClass(to: ingress.className, kubectl: pass.kubectl))
   }
 
   /// Returns why a path leads to no pods. The provider for nginx makes a route for it all the same.
@@ -118,9 +110,9 @@ struct IngressCheck {
         keys.prefix(1) + keys.dropFirst().map { String($0.trimmingPrefix(Ingress.nginxPrefix)) }
       return ignored(
         "annotation\(keys.count > 1 ? "s" : "") \(joinedList(Array(names), "and"))",
-        fix: cure(forIgnored: keys, of: provider, pass))
+        fix: cure(forIgnored: keys, pass))
     }
-    guard provider == .standard else { return nil }
+    guard provider == .standard else { return ignoredRedirect(pass) }
     let edit = pass.command("edit", ingress)
     if ingress[router: "tls.certresolver"] != nil,
       !flags.hasAny(beginningWith: "certificatesresolvers."),
@@ -132,14 +124,23 @@ struct IngressCheck {
     return ignored("defaultBackend", fix: "replace that by a path /: \(edit)")
   }
 
-  /// The class `nginx` helps if it ignores less, and nothing that works now.
-  private func cure(forIgnored keys: [String], of provider: IngressProvider, _ pass: ControllerPass)
-    -> String
-  {
-    let remaining = Set(IgnoredAnnotations.of(ingress, with: .nginx))
-    if provider == .standard, remaining.isStrictSubset(of: keys) {
-      return changeOfClass(to: IngressProviders.nginxClass, pass)
+  /// The provider for nginx redirects by itself, and only its own annotations change that.
+  private func ignoredRedirect(_ pass: ControllerPass) -> IngressProblem? {
+    let key = Ingress.redirectAnnotation
+    let redirects =
+      ingress.isOn(nginx: "force-ssl-redirect")
+      || !ingress.spec.tls.isEmpty && ingress[nginx: "ssl-redirect"] != "false"
+    guard let wish = ingress.metadata.annotations[key].flatMap(TypedValue.truth), wish != redirects
+    else { return nil }
+    let changes = ["ssl-redirect", "force-ssl-redirect"].map {
+      "\(Ingress.nginxPrefix)\($0)=\(wish)"
     }
+    return IngressProblem(
+      of: ingress, "is served without its annotation \(key)",
+      fix: "\(pass.command("annotate", ingress)) --overwrite \(changes.joined(separator: " "))")
+  }
+
+  private func cure(forIgnored keys: [String], _ pass: ControllerPass) -> String {
     // More would make the advice too long. The next notice has the others.
     let removals = keys.prefix(5).map { $0 + "-" }.joined(separator: " ")
     return "do without that, or use what its class follows. Then: "

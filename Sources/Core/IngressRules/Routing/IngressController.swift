@@ -27,7 +27,7 @@ package struct IngressController: Controller {
       objects.keep(
         Kinds.IngressClass.self, named: name,
         annotations: name == Self.classes[0] ? [Self.defaultAnnotation: "true"] : [:],
-        ["spec": ["controller": "traefik.io/ingress-controller"]], &pass)
+        ["spec": ["controller": .string(IngressProviders.standardController)]], &pass)
     }
     // With `Local`, applications see the client's address.
     let service: JSONValue = [
@@ -47,10 +47,10 @@ package struct IngressController: Controller {
       return condition.note(nil, &pass)
     }
     providers.keepObjects(objects, &pass)
-    let api = providers.hasAPI ? TraefikAPI(&pass) : nil
+    let api = objects.isWanted ? TraefikAPI(&pass) : nil
     // Pods that began without it would be replaced a moment later.
-    if providers.hasAPI, api == nil { return condition.note(nil, &pass) }
-    OwnRoutes.keepObjects(objects.only(if: providers.isCurrent), api: api, &pass)
+    if objects.isWanted, api == nil { return condition.note(nil, &pass) }
+    OwnRoutes.keepObjects(objects, api: api, &pass)
     let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects, api: api)
     let existing = sets.first { _ in true }?.body ?? .null
     let placement = Self.placement(in: pass.cluster.setup, replacing: existing)
@@ -101,6 +101,13 @@ package struct IngressController: Controller {
     }
     if let problem = pods.finding(about: "the ingress", objects, pass) { return problem }
     let hosts = given.compactMap { AddressPool.host($0["ip"].text) }
+    // With a new pool, the Service has the nodes' addresses for a moment longer.
+    let own = Set(pass.cluster.nodes.map(\.record.endpoints.cluster.host))
+    if let pool = pass.cluster.setup.pool, pass.cluster.setup.balancesLoad,
+      hosts.contains(where: own.contains), !hosts.contains(where: pool.hosts.contains)
+    {
+      return .restarts(objects.alert("the ingress has no address of the pool yet", pass))
+    }
     guard let first = hosts.first else {
       if !given.isEmpty { return .works("The ingress has an address from your load balancer.") }
       return .fails(
@@ -123,9 +130,24 @@ package struct IngressController: Controller {
       .flatMap { $0.body["status"]["loadBalancer"]["ingress"].elements }
   }
 
-  /// Returns an address at which visitors reach it.
-  static func address(_ pass: inout ControllerPass) -> Host? {
-    givenAddresses(&pass)?.compactMap { AddressPool.host($0["ip"].text) }.first
+  /// Returns why turning the ingress on would open a protected site to anybody; nil if it would
+  /// open none.
+  package static func openSite(among ingresses: [Ingress], classes: [Manifest<Kinds.IngressClass>])
+    -> String?
+  {
+    let hasNginx = !classes.contains(where: IngressProviders.isNginxRival)
+    let open = ingresses.compactMap { ingress -> (name: String, gap: ProtectionGap)? in
+      let isNginx = hasNginx && ingress.className == IngressProviders.nginxClass
+      guard isNginx || (Self.classes + [""]).contains(ingress.className) else { return nil }
+      return ProtectionGap(in: ingress, isNginx ? .nginx : .standard, kubectl: "muster kubectl")
+        .map { (ingress.fullName, $0) }
+    }
+    guard let first = open.first else { return nil }
+    let others = open.dropFirst().map(\.name)
+    return escapedForDisplay(
+      "the Ingress \(first.name) would be open to anybody: \(first.gap.reason)."
+        + (others.isEmpty ? "" : " So would \(shortList(others))."), upTo: 700)
+      + "\nnext: " + escapedForDisplay(first.gap.fix, upTo: 600)
   }
 
   /// Returns a class of another ingress controller that this one would compete with.

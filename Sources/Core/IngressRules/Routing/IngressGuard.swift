@@ -3,7 +3,7 @@ import ControllerKit
 import KubernetesObjects
 import PlainText
 
-/// Keeps out the Ingresses whose protection Traefik would ignore.
+/// Keeps out the Ingresses for which Traefik has no safe answer.
 enum IngressGuard {
   private static let policyName = "muster-ingress-guard"
 
@@ -22,26 +22,29 @@ enum IngressGuard {
   }
 
   /// Returns a list in the language of admission policies.
-  static func list(_ texts: [String]) -> String {
+  private static func list(_ texts: [String]) -> String {
     "[\(texts.map { "'\($0)'" }.joined(separator: ", "))]"
   }
 
   /// Returns a condition that holds if the Ingress has one of some protections.
-  static func hasAny(of keys: [String]) -> String {
+  private static func hasAny(of keys: [String]) -> String {
     "\(list(keys)).exists(key, \(restricts("variables.given")))"
   }
 
   /// Returns a condition that holds if the annotation `key` in a map keeps somebody out.
   private static func restricts(_ map: String) -> String {
     let everybody = IngressProtection.everybody.replacing(".", with: "[.]")
+    let words = list(IngressProtection.restrictingWords)
     return
       "key in \(map) && \(map)[key] != '' && !(key in \(list(IngressProtection.allowLists)) && "
-      + "\(map)[key].matches('(^|,) *\(everybody) *(,|$)'))"
+      + "\(map)[key].matches('(^|,) *\(everybody) *(,|$)')) && "
+      + "(!(key in \(list(IngressProtection.snippets))) || "
+      + "\(words).exists(word, \(map)[key].contains(word)))"
   }
 
   /// Has the API server refuse such an Ingress, so that it is not served even for a moment.
   static func keepPolicy(
-    _ objects: AddOnObjects, _ providers: IngressProviders, adding validations: [JSONValue],
+    _ objects: AddOnObjects, _ providers: IngressProviders, _ tlsHosts: TLSHosts,
     _ pass: inout ControllerPass
   ) {
     let nginx = providers.nginxClasses
@@ -51,13 +54,35 @@ enum IngressGuard {
       "kind":
         "object.spec.?ingressClassName.orValue("
         + "variables.given[?'\(Ingress.classAnnotation)'].orValue(''))",
+      "isStandard": "variables.kind in \(list(providers.standardClasses + [""]))",
+      "isNginx": "variables.kind in \(list(nginx))",
       "suspects":
-        "variables.kind in \(list(providers.standardClasses + [""])) ? "
+        "variables.isStandard ? "
         + "\(list(IngressProtection.ignored(by: .standard))) : "
-        + "variables.kind in \(list(nginx)) ? \(list(IngressProtection.ignored(by: .nginx))) : []",
+        + "variables.isNginx ? \(list(IngressProtection.ignored(by: .nginx))) : []",
       "ignored":
         "variables.suspects.filter(key, \(restricts("variables.given")))",
     ]
+    let rule: JSONValue = [
+      "apiGroups": ["networking.k8s.io"], "apiVersions": ["v1"],
+      "operations": ["CREATE", "UPDATE"], "resources": ["ingresses"],
+    ]
+    let spec: JSONValue = [
+      "matchConstraints": ["resourceRules": [rule]],
+      "variables": .array(variables.map { ["name": .string($0), "expression": .string($1)] }),
+      "validations": .array([ignoredProtection, lookaround] + otherTLSOptions(tlsHosts)),
+    ]
+    objects.keep(Kinds.AdmissionPolicy.self, named: policyName, ["spec": spec], &pass)
+    objects.keep(
+      Kinds.AdmissionPolicyBinding.self, named: policyName,
+      ["spec": ["policyName": .string(policyName), "validationActions": ["Deny"]]], &pass)
+  }
+
+  /// muster's own routes follow from Ingresses that exist already.
+  private static let isOwnRoute =
+    "object.metadata.?labels[?'muster/purpose'].orValue('') == '\(IngressRouteController.purpose)'"
+
+  private static var ignoredProtection: JSONValue {
     // One that exists already can still lose a finalizer, or one such annotation after another.
     let isNoWorse =
       "oldObject != null && oldObject.spec == object.spec && variables.ignored.all(key, "
@@ -66,27 +91,70 @@ enum IngressGuard {
     let ofTraefik = IngressProtection.ofTraefik
     let message =
       "'the annotation ' + variables.ignored[0] + ' has no effect with this class, so anybody '"
-      + " + 'could reach the application. ' + (\(hasAny(of: ofNginx)) && \(hasAny(of: ofTraefik))"
+      + " + 'could reach what it protects. ' + (\(hasAny(of: ofNginx)) && \(hasAny(of: ofTraefik))"
       + " ? 'No class follows both the annotations of nginx and those of Traefik. Keep one kind' : "
       + "variables.ignored[0] in \(list(ofNginx)) ? "
       + "'Set ingressClassName: nginx' : variables.ignored[0] in \(list(ofTraefik)) ? "
-      + "'Set ingressClassName: traefik' : 'Replace it with a middleware of Traefik')"
-    let rule: JSONValue = [
-      "apiGroups": ["networking.k8s.io"], "apiVersions": ["v1"],
-      "operations": ["CREATE", "UPDATE"], "resources": ["ingresses"],
-    ]
-    let refusal: JSONValue = [
+      + "'Set ingressClassName: traefik' : "
+      + "'Remove it if it keeps nobody out, or replace it with a middleware of Traefik')"
+    return [
       "expression": "size(variables.ignored) == 0 || \(isNoWorse)",
       "messageExpression": .string(message),
     ]
-    let spec: JSONValue = [
-      "matchConstraints": ["resourceRules": [rule]],
-      "variables": .array(variables.map { ["name": .string($0), "expression": .string($1)] }),
-      "validations": .array([refusal] + validations),
+  }
+
+  /// No denial can stand in for a pattern that Traefik cannot compile.
+  private static var lookaround: JSONValue {
+    let isProtected =
+      "(variables.isNginx && \(hasAny(of: IngressProtection.ofNginx + IngressProtection.snippets))"
+      + " || variables.isStandard && \(hasAny(of: IngressProtection.ofTraefik)))"
+    let hasLookaround =
+      "object.spec.?rules.orValue([]).exists(rule, rule.?http.?paths.orValue([]).exists(path, "
+      + "\(list(IngressProtection.lookarounds)).exists(text, "
+      + "path.?path.orValue('').contains(text))))"
+    let isUnchanged = "oldObject != null && oldObject.spec == object.spec"
+    return [
+      "expression": "!(\(isProtected) && \(hasLookaround)) || \(isUnchanged) || \(isOwnRoute)",
+      "message": .string(
+        "Traefik drops a path with a lookahead or lookbehind, so another rule would get its "
+          + "requests without this protection. Protect the whole prefix, and give the exception "
+          + "an Ingress of its own"),
     ]
-    objects.keep(Kinds.AdmissionPolicy.self, named: policyName, ["spec": spec], &pass)
-    objects.keep(
-      Kinds.AdmissionPolicyBinding.self, named: policyName,
-      ["spec": ["policyName": .string(policyName), "validationActions": ["Deny"]]], &pass)
+  }
+
+  /// Refuses an Ingress that comes to a host with other TLS options than those in force. One that
+  /// has the host already may change, so that all Ingresses of a host can get new options.
+  private static func otherTLSOptions(_ hosts: TLSHosts) -> [JSONValue] {
+    let entries = hosts.inForce.filter { host, options in
+      HostName.fitsRule(host)
+        && options.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "./@_-".contains($0)) }
+    }.map { "'\($0)': '\($1)'" }.sorted()
+    guard !entries.isEmpty else { return [] }
+    func given(_ key: String, or fallback: String = "") -> String {
+      "variables.given[?'\(key)'].orValue('\(fallback)')"
+    }
+    let router = Ingress.traefikPrefix + "router."
+    let isSecure =
+      "(variables.isNginx && \(given(Ingress.nginxPrefix + "canary")) != 'true' || "
+      + "variables.isStandard && \(given(router + "entrypoints", or: "websecure"))"
+      + ".contains('websecure'))"
+    let own =
+      "(!variables.isNginx ? \(given(router + "tls.options")) : "
+      + "\(given(Ingress.nginxPrefix + "auth-tls-secret")) == '' ? '' : "
+      + "request.namespace + '/' + request.name)"
+    let conflicts =
+      "object.spec.?rules.orValue([]).filter(rule, has(rule.host) && has(rule.http) && "
+      + "{\(entries.joined(separator: ", "))}[?rule.host].orValue(\(own)) != \(own) && "
+      + "(oldObject == null || !oldObject.spec.?rules.orValue([]).exists(old, "
+      + "old.?host.orValue('') == rule.host)))"
+    let message =
+      "\(conflicts)[0].host + ' has client certificates or TLS options, which Traefik would turn "
+      + "off for an Ingress with other ones. Add the paths to the Ingress that has them, or give "
+      + "this one the same router.tls.options, or router.entrypoints: web'"
+    let validation: JSONValue = [
+      "expression": "!\(isSecure) || \(isOwnRoute) || size(\(conflicts)) == 0",
+      "messageExpression": .string(message),
+    ]
+    return [validation]
   }
 }

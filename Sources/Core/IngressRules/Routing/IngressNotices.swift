@@ -14,21 +14,12 @@ struct IngressProblem {
   /// Whether Traefik has no working route for one of its paths.
   let isDropped: Bool
   var failsHealth = false
-  /// False if another problem names its cause in `status`.
-  private(set) var hasAlert = true
 
   init(of ingress: Ingress, _ text: String, fix: String, isDropped: Bool = false) {
     self.ingress = ingress
     self.text = escapedForDisplay(text, upTo: 700)
     self.fix = escapedForDisplay(fix, upTo: 600)
     self.isDropped = isDropped
-  }
-
-  /// The same problem for the Ingress's owner alone.
-  var withoutAlert: IngressProblem {
-    var problem = self
-    problem.hasAlert = false
-    return problem
   }
 }
 
@@ -57,7 +48,7 @@ struct IngressNotices {
       lasting[problem.ingress.metadata.namespace, default: []].append(problem)
     }
     for (namespace, problems) in lasting.sorted(by: { $0.key < $1.key }) {
-      pass.alerts += alerts(about: problems.filter(\.hasAlert), in: namespace, pass)
+      pass.alerts += alerts(about: problems, in: namespace, pass)
       for problem in problems.prefix(Self.eventLimit) { keepEvent(about: problem, &pass) }
     }
   }
@@ -101,9 +92,25 @@ struct IngressNotices {
   }
 }
 
+extension Ingress {
+  /// Returns a command about it.
+  func command(_ verb: String, kubectl: String) -> String {
+    "\(kubectl) -n \(metadata.namespace) \(verb) ingress \(metadata.name)"
+  }
+
+  /// Returns the command that gives it another class.
+  func changeOfClass(to name: String, kubectl: String) -> String {
+    let old = metadata.annotations[Self.classAnnotation].map { _ in
+      #""metadata":{"annotations":{"\#(Self.classAnnotation)":null}},"#
+    }
+    let patch = #"{\#(old ?? "")"spec":{"ingressClassName":"\#(name)"}}"#
+    return "\(command("patch", kubectl: kubectl)) -p '\(patch)'"
+  }
+}
+
 extension ControllerPass {
   /// Returns a command of kubectl about an Ingress.
   func command(_ verb: String, _ ingress: Ingress) -> String {
-    "\(kubectl) -n \(ingress.metadata.namespace) \(verb) ingress \(ingress.metadata.name)"
+    ingress.command(verb, kubectl: kubectl)
   }
 }

@@ -9,6 +9,9 @@ import Projections
 struct IngressProviders {
   static let nginxClass = "nginx"
   static let nginxController = "traefik.io/ingress-nginx"
+  static let standardController = "traefik.io/ingress-controller"
+  /// Traefik takes every class of its controller, but no Ingress with this label.
+  static let otherClassLabel = "muster/other-class"
   static let middlewareDefinitions =
     "https://raw.githubusercontent.com/traefik/traefik/v3.7/docs/content/reference/"
     + "dynamic-configuration/kubernetes-crd-definition-v1.yml"
@@ -25,13 +28,7 @@ struct IngressProviders {
     "traefikservices", "tlsoptions", "tlsstores", "serverstransports", "serverstransporttcps",
   ]
 
-  /// False while a server of release 0.4.0 may lead, which would put its own pods back.
-  let isCurrent: Bool
-  /// True while a server of release 0.5.0 may lead, which would do the same.
-  let hasFifthRelease: Bool
-  /// Whether `ingress.ranks` is on, or an earlier server may lead, which would turn the ranks on.
-  let hasRanks: Bool
-  private let isOn: Bool
+  let isOn: Bool
   let classes: ObjectList<Manifest<Kinds.IngressClass>>
   private var definitions = ObjectList<CustomResourceDefinition>()
   private var hasNginxRival = false
@@ -41,36 +38,26 @@ struct IngressProviders {
 
   /// Returns nil while the objects are not known.
   init?(isWanted: Bool, _ pass: inout ControllerPass) {
-    isCurrent = SettingTable.rows.ingressGuard.definition.obstacle(in: pass.cluster) == nil
-    hasFifthRelease = pass.cluster.nodes.contains {
-      $0.isActive && $0.isControlPlane && $0.record.reported.precedes("0.6.0")
-    }
-    hasRanks =
-      pass.cluster.setup[\.ingressRanks]
-      || SettingTable.rows.ingressRanks.definition.obstacle(in: pass.cluster) != nil
     isOn = isWanted
     guard let classes = pass.list(Manifest<Kinds.IngressClass>.all) else { return nil }
     self.classes = classes
-    guard isWanted, isCurrent else { return }
+    guard isWanted else { return }
     let known = pass.list(CustomResourceDefinition.all)
     guard let ingresses = pass.list(Ingress.all), let known else { return nil }
     definitions = known
-    hasNginxRival = classes.contains {
-      !$0.metadata.isManaged
-        && ($0.fullName == Self.nginxClass
-          || $0.body["spec"]["controller"] == "k8s.io/ingress-nginx")
-    }
+    hasNginxRival = classes.contains(where: Self.isNginxRival)
     hasNginx =
       !hasNginxRival
       && (classes[Self.nginxClass] != nil
         || ingresses.unsorted.contains { $0.className == Self.nginxClass && !$0.isOwnRoute })
   }
 
-  /// Whether Traefik's pods have the API that muster asks.
-  var hasAPI: Bool { isOn && isCurrent && !hasFifthRelease }
-
-  /// Whether a protection that Traefik drops fails `health`. An older cluster keeps its verdict.
-  var judgesProtection: Bool { !hasRanks }
+  /// Returns whether a class belongs to an ingress-nginx of the operator's.
+  static func isNginxRival(_ other: Manifest<Kinds.IngressClass>) -> Bool {
+    !other.metadata.isManaged
+      && (other.fullName == nginxClass
+        || other.body["spec"]["controller"] == "k8s.io/ingress-nginx")
+  }
 
   /// The classes that the provider for nginx serves, or would serve.
   var nginxClasses: [String] { hasNginxRival ? [] : [Self.nginxClass] }
@@ -89,11 +76,27 @@ struct IngressProviders {
     return !isOld && Self.gatewayKinds.allSatisfy { has("\($0).\(Self.gatewayGroup)") }
   }
 
-  /// The classes of the standard provider. Operators may add their own.
+  /// The classes of the standard provider, unless another controller has one.
   var standardClasses: [String] {
-    let all = classes.filter { $0.body["spec"]["controller"] == "traefik.io/ingress-controller" }
-    return Set(all.map(\.fullName) + IngressController.classes.filter { classes[$0] == nil })
-      .sorted()
+    IngressController.classes.filter { classes[$0] == nil || isOfTraefik($0) }.sorted()
+  }
+
+  private func isOfTraefik(_ className: String) -> Bool {
+    classes[className]?.body["spec"]["controller"].text == Self.standardController
+  }
+
+  /// Keeps Traefik from the Ingresses that are meant for a second Traefik.
+  func markOtherClasses(among all: ObjectList<Ingress>, _ pass: inout ControllerPass) {
+    for ingress in all.unsorted where isOn {
+      let name = ingress.className
+      let isOurs = provider(of: ingress) != nil
+      guard isOurs || isOfTraefik(name),
+        isOurs == (ingress.metadata.labels[Self.otherClassLabel] != nil)
+      else { continue }
+      pass.update(ingress, to: "label the Ingress \(ingress.fullName) by its class") {
+        $0.metadata.labels[Self.otherClassLabel] = isOurs ? nil : "true"
+      }
+    }
   }
 
   /// Returns nil for an Ingress that is not for muster's Traefik.
@@ -130,7 +133,7 @@ struct IngressProviders {
 
   private func keepGatewayClass(_ objects: AddOnObjects, _ pass: inout ControllerPass) {
     let definition = "gatewayclasses.\(Self.gatewayGroup)"
-    guard isCurrent, pass.list(CustomResourceDefinition.all)?[definition] != nil else { return }
+    guard pass.list(CustomResourceDefinition.all)?[definition] != nil else { return }
     guard hasGateways || !isOn else {
       // Another controller may be content with the definitions as they are.
       guard

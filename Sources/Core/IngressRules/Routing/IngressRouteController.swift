@@ -5,15 +5,7 @@ import Membership
 import PlainText
 import Projections
 
-/// The routes that muster adds for the users' Ingresses.
-protocol RouteAdditions: Sendable {
-  /// Returns the rules of admission that these routes rely on.
-  func validations(_ providers: IngressProviders) -> [JSONValue]
-  /// Returns the routes, and tells the survey what they do to an Ingress.
-  func routes(_ survey: inout IngressSurvey, _ pass: inout ControllerPass) -> [Ingress]
-}
-
-/// Keeps protected paths from falling open, and names each Ingress that is not served as written.
+/// Keeps the routes that muster adds, and names each Ingress that is not served as written.
 struct IngressRouteController: Controller {
   static let purpose = "routes"
   static let condition = ConditionID("ingress-route", kind: Alert.ingress)
@@ -21,61 +13,80 @@ struct IngressRouteController: Controller {
   static let protectionCondition: ConditionID = "ingress-protection"
 
   let name = "ingress-routes"
-  /// What takes the place of the standing denials while `ingress.ranks` is on.
-  private let ranks: any RouteAdditions
   private var notices = IngressNotices(condition: condition, reason: "NotServedAsWritten")
   private var traefik = TraefikObservation()
-
-  init(ranks: any RouteAdditions) { self.ranks = ranks }
 
   mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
     let value = setup.expected(.ingress)
     guard setup.hasHadAddOns, let all = pass.list(Ingress.all), value != nil || !all.isEmpty,
-      let providers = IngressProviders(isWanted: value == "on", &pass), providers.isCurrent
+      let providers = IngressProviders(isWanted: value == "on", &pass)
     else { return }
-    let additions = providers.hasRanks ? ranks : StandingDenials()
+    providers.markOtherClasses(among: all, &pass)
+    traefik.update(all, providers, &pass)
+    let ingressRoutes = Self.ingressRoutes(providers, isOff: value == "off", &pass)
+    var survey = IngressSurvey(of: all, beside: ingressRoutes, providers, traefik, pass)
     if value != nil {
       let objects = AddOnObjects(name: IngressController.objectName, isWanted: value == "on")
       IngressGuard.keepPolicy(
-        objects.only(if: setup[\.ingressGuard]), providers,
-        adding: additions.validations(providers),
-        &pass)
+        objects.only(if: setup[\.ingressGuard]), providers, survey.tlsHosts, &pass)
     }
-    traefik.update(all, providers, &pass)
-    var survey = IngressSurvey(of: all, providers, traefik, pass)
-    let routes = additions.routes(&survey, &pass)
     survey.examineAll(&pass)
+    let added = AddedRoutes(survey, &pass)
+    let map = providers.isOn ? HostRedirects.configMap(&pass) : nil
     // A denial must not go because a list is not known.
     guard pass.isComplete else { return }
-    let probes = value == "on" ? Self.probeRoutes(providers) : []
-    let pending = OwnRoutes.write(routes, for: Self.purpose, among: all, &pass)
-    // The first pods get ready only with the denials, unless Kubernetes refuses those.
-    if !pending.contains(where: { $0[router: "middlewares"] == OwnRoutes.denyMiddleware }) {
-      OwnRoutes.write(probes, for: Self.purpose, among: all, &pass)
+    let redirects = HostRedirects(survey)
+    let isWritten = keep(
+      added.ingresses + redirects.ingresses, added.ingressRoutes, beside: ingressRoutes, survey,
+      &pass)
+    if let map {
+      let hasFile = redirects.keepFile(in: map, &pass)
+      InheritedRedirects(survey, map).handOver(isSettled: isWritten && hasFile, &pass)
     }
-    OwnRoutes.delete(allBut: routes + probes, for: Self.purpose, among: all, &pass)
-    notices.report(survey.problems, &pass)
+    notices.report(survey.problems + added.problems, &pass)
     traefik.keep(survey.verdict.log)
   }
 
-  /// A provider that serves one of these has read all Ingresses.
-  private static func probeRoutes(_ providers: IngressProviders) -> [Ingress] {
-    var standard = OwnRoutes.route(
+  /// Once the ingress is off, muster's own IngressRoutes are still to be deleted.
+  private static func ingressRoutes(
+    _ providers: IngressProviders, isOff: Bool, _ pass: inout ControllerPass
+  ) -> [Manifest<Kinds.IngressRoute>] {
+    let exist =
+      isOff
+      ? pass.list(CustomResourceDefinition.all)?["ingressroutes.traefik.io"] != nil
+      : providers.hasMiddlewares
+    return exist ? pass.list(Manifest<Kinds.IngressRoute>.all).map(Array.init) ?? [] : []
+  }
+
+  /// Writes the wanted routes, and then deletes the others. Returns whether all wanted ones exist.
+  private func keep(
+    _ routes: [Ingress], _ keepers: [Manifest<Kinds.IngressRoute>],
+    beside ingressRoutes: [Manifest<Kinds.IngressRoute>], _ survey: IngressSurvey,
+    _ pass: inout ControllerPass
+  ) -> Bool {
+    let all = survey.all
+    let probes = survey.providers.isOn ? [Self.probeRoute] : []
+    // No copy may pass an IngressRoute before that has its keeper.
+    guard OwnRoutes.write(keepers, among: ingressRoutes, &pass) else { return false }
+    let pending = OwnRoutes.write(routes, for: Self.purpose, among: all, &pass)
+    guard pending.isEmpty else { return false }
+    // The first pods get ready only with these routes, unless Kubernetes refuses them.
+    OwnRoutes.write(probes, for: Self.purpose, among: all, &pass)
+    OwnRoutes.delete(allBut: routes + probes, for: Self.purpose, among: all, &pass)
+    OwnRoutes.delete(allBut: keepers, for: Self.purpose, among: ingressRoutes, &pass)
+    return routes.allSatisfy { all[$0.fullName] != nil }
+  }
+
+  /// The standard provider serves this once it has read all Ingresses.
+  private static var probeRoute: Ingress {
+    var probe = OwnRoutes.route(
       "muster-ready", for: purpose, hosts: [""],
       .init(OwnRoutes.readyPath, type: "Exact", to: OwnRoutes.noBackend),
       priority: OwnRoutes.highPriority)
-    standard[router: "entrypoints"] = "ping"
-    standard[router: "middlewares"] = "ready@file"
-    if providers.hasAPI { standard[router: "observability.accesslogs"] = "false" }
-    guard providers.hasNginx, providers.hasFifthRelease else { return [standard] }
-    var nginx = Ingress.managed("muster-ready-nginx", in: AddOnObjects.namespace, for: purpose)
-    nginx.spec.ingressClassName = IngressProviders.nginxClass
-    nginx.spec.rules = [
-      .init(host: OwnRoutes.readyHost, paths: [.init("/", to: OwnRoutes.noBackend)])
-    ]
-    // The kubelet takes a redirect to another host for a success.
-    nginx.metadata.annotations[Ingress.nginxPrefix + "permanent-redirect"] = "http://ready.invalid/"
-    return [standard, nginx]
+    probe[router: "entrypoints"] = "ping"
+    probe[router: "middlewares"] = "ready@file"
+    probe[router: "observability.accesslogs"] = "false"
+    return probe
   }
 }

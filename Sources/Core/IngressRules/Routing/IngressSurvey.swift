@@ -12,29 +12,33 @@ struct IngressSurvey {
   let providers: IngressProviders
   let traefik: TraefikObservation
   let flags: TraefikFlags
-  var problems: [IngressProblem] = []
-  /// The full names of the Ingresses that need no examination.
-  var explained: Set<String> = []
+  let ingressRouteRules: [IngressRouteRule]
+  let tlsHosts: TLSHosts
+  private(set) var problems: [IngressProblem] = []
+  /// The protections that have no effect, by the full names of their Ingresses.
+  private(set) var gaps: [String: ProtectionGap] = [:]
   private(set) var verdict: TraefikVerdict
 
   private let proxies: TrustedProxies
 
   init(
-    of all: ObjectList<Ingress>, _ providers: IngressProviders, _ traefik: TraefikObservation,
-    _ pass: ControllerPass
+    of all: ObjectList<Ingress>, beside ingressRoutes: [Manifest<Kinds.IngressRoute>],
+    _ providers: IngressProviders, _ traefik: TraefikObservation, _ pass: ControllerPass
   ) {
     self.all = all
     self.providers = providers
     self.traefik = traefik
     ingresses = all.filter { !$0.isOwnRoute }
     flags = TraefikFlags(in: pass.cluster.setup)
+    ingressRouteRules = IngressRouteRule.all(in: ingressRoutes)
+    tlsHosts = TLSHosts(ingresses, ingressRouteRules, providers)
     verdict = TraefikVerdict(of: traefik, providers)
     proxies = TrustedProxies(flags)
   }
 
   /// Notes the worst problem of each Ingress, and raises the alerts about other objects.
   mutating func examineAll(_ pass: inout ControllerPass) {
-    for ingress in ingresses where !explained.contains(ingress.fullName) {
+    for ingress in ingresses {
       if let problem = problem(of: ingress, &pass) { problems.append(problem) }
     }
     verdict.reportOthers(&pass)
@@ -50,7 +54,7 @@ struct IngressSurvey {
     }
     pass.alerts.append(
       Alert(
-        hasProtections && providers.judgesProtection
+        hasProtections
           ? IngressRouteController.protectionCondition : IngressRouteController.condition,
         text: "muster cannot ask Traefik which Ingresses it serves: "
           + escapedForDisplay(failure.reason, upTo: 200), fix: failure.fix))
@@ -66,16 +70,21 @@ struct IngressSurvey {
     let fault =
       check.lackOfClass(provider, pass) ?? check.lackOfBackend(provider, &pass)
       ?? lackOfRoute(check, provider, &pass)
+    let gap =
+      ProtectionGap(in: ingress, provider, kubectl: pass.kubectl)
+      ?? verdict.lostProtection(of: ingress, provider, among: all, &pass)
+    gaps[ingress.fullName] = gap
     if var fault, fault.isDropped, IngressProtection.protects(ingress, with: provider) {
-      fault.failsHealth = providers.judgesProtection
+      fault.failsHealth = true
       return fault
     }
-    if let gap = ProtectionGap(in: check, provider, pass) {
-      return IngressProblem(of: ingress, "is open to anybody: \(gap.reason)", fix: gap.fix)
-    }
-    if var loss = verdict.lostProtection(of: ingress, provider, &pass) {
-      loss.failsHealth = providers.judgesProtection
-      return loss
+    if let gap {
+      let isClosed =
+        pass.cluster.setup[\.ingressGuard] && (provider == .standard || ingress.hasOwnNginxRoutes)
+      let effect = isClosed ? "gets a denial, since it would be open" : "is open"
+      var problem = IngressProblem(of: ingress, "\(effect) to anybody: \(gap.reason)", fix: gap.fix)
+      problem.failsHealth = true
+      return problem
     }
     return fault ?? (provider == .nginx ? proxies.problem(of: ingress) : nil)
       ?? check.ignoredFields(of: provider, pass)

@@ -8,12 +8,12 @@ import PlainText
 enum OwnRoutes {
   static let readyPath = "/ready"
   static let readyName = "\(AddOnObjects.namespace)/muster-ready"
-  static let readyHost = "ready.muster.invalid"
   /// Above the length of any rule, which is Traefik's default.
   static let highPriority = 1_000_000_000
   static let purposes = [IngressRouteController.purpose, CertificateController.purpose]
   /// Answers every request with 403.
   static let denyMiddleware = "deny@file"
+  static let redirectMiddleware = "https@file"
   private static let emptyService = "muster-no-backend"
   /// For a route whose middleware answers every request.
   static let noBackend = Ingress.Backend(service: emptyService, port: 80)
@@ -73,7 +73,7 @@ enum OwnRoutes {
       guard old.metadata.isManaged(for: purpose), !old.metadata.isEnding else { continue }
       pass.update(old, to: "update the Ingress \(new.fullName)") { ingress in
         let foreign = ingress.metadata.annotations.filter {
-          !$0.key.hasPrefix(Ingress.traefikPrefix)
+          !$0.key.hasPrefix(Ingress.traefikPrefix) && !$0.key.hasPrefix(Ingress.nginxPrefix)
         }
         ingress.metadata.annotations = foreign.merging(new.metadata.annotations) { _, own in own }
         ingress.spec = new.spec
@@ -82,9 +82,29 @@ enum OwnRoutes {
     return pending
   }
 
-  /// Deletes the other Ingresses of a purpose.
-  static func delete(
-    allBut wanted: [Ingress], for purpose: String, among all: ObjectList<Ingress>,
+  /// Creates or updates some IngressRoutes.
+  /// - Returns: false while one is still to be created, unless that has failed.
+  static func write(
+    _ wanted: [Manifest<Kinds.IngressRoute>], among all: [Manifest<Kinds.IngressRoute>],
+    _ pass: inout ControllerPass
+  ) -> Bool {
+    var isDone = true
+    for new in wanted {
+      if let old = all.first(where: { $0.fullName == new.fullName }) {
+        pass.update(old, to: "update the IngressRoute \(new.fullName)") {
+          $0.body["spec"] = new.body["spec"]
+        }
+      } else if pass.change("create the IngressRoute \(new.fullName)", .write(.create, new)) == nil
+      {
+        isDone = false
+      }
+    }
+    return isDone
+  }
+
+  /// Deletes the other objects of a purpose.
+  static func delete<Object: APIObject>(
+    allBut wanted: [Object], for purpose: String, among all: some Sequence<Object>,
     _ pass: inout ControllerPass
   ) {
     let names = Set(wanted.map(\.fullName))
@@ -92,7 +112,7 @@ enum OwnRoutes {
     where old.metadata.isManaged(for: purpose) && !names.contains(old.fullName)
       && !old.metadata.isEnding
     {
-      pass.change("delete the Ingress \(old.fullName)", .write(.delete, old))
+      pass.change("delete the \(Object.kind.name) \(old.fullName)", .write(.delete, old))
     }
   }
 }

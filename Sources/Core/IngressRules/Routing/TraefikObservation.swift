@@ -64,7 +64,7 @@ struct TraefikObservation {
   mutating func update(
     _ all: ObjectList<Ingress>, _ providers: IngressProviders, _ pass: inout ControllerPass
   ) {
-    guard providers.hasAPI, let api = TraefikAPI(&pass),
+    guard providers.isOn, let api = TraefikAPI(&pass),
       let running = AddOnPods(of: IngressController.objectName, isWritten: true, &pass)
     else { return self = TraefikObservation() }
     let others = providers.hasMiddlewares ? pass.list(Manifest<Kinds.IngressRoute>.all) : nil

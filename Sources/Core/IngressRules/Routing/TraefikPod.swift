@@ -18,8 +18,7 @@ package struct TraefikPod {
     "muster-tmp": "/tmp", "muster-plugins": "/plugins-storage",
   ]
 
-  /// Without it, the path /a also gets the requests for /about. It lengthens the rules of
-  /// Ingresses, and so changes the order of all routes.
+  /// It lengthens the rules of Ingresses, which then win over IngressRoutes. So it stays off.
   private static let strictPrefixFlag = "providers.kubernetesingress.strictprefixmatching"
 
   /// The flags of release 0.4.0, in its order.
@@ -42,6 +41,7 @@ package struct TraefikPod {
       "\(uploadTimeout.wholeSeconds)s",
     // Otherwise another application gets the requests while one has no ready pod.
     "providers.kubernetesingress.allowemptyservices": "true",
+    "providers.kubernetesingress.labelselector": "!\(IngressProviders.otherClassLabel)",
     "providers.file.directory": directory,
   ]
 
@@ -79,21 +79,21 @@ package struct TraefikPod {
     return "\(change.key) cannot be set: muster's own routes and probes depend on it"
   }
 
-  /// Returns Traefik's entry points. The operator may have added some, also by an edit.
-  static func entryPoints(_ pass: inout ControllerPass) -> Set<String> {
-    let sets = pass.list(
-      Manifest<Kinds.DaemonSet>.named(IngressController.objectName, in: AddOnObjects.namespace))
-    let pod = sets?.first { _ in true }?.body["spec"]["template"]["spec"] ?? .null
-    let added = pod["containers"].elements.prefix(1).flatMap { $0["args"].elements }
-      .map { $0.text.split(separator: ".") }
-      .filter { $0.count > 2 && $0[0].lowercased() == "--entrypoints" }
-    return Set(Ingress.usualEntryPoints + added.map { String($0[1]) })
+  /// Returns the arguments of each pod, and of their template. The operator may have edited that.
+  static func runningArguments(_ pass: inout ControllerPass) -> [[String]] {
+    let name = IngressController.objectName
+    let sets = pass.list(Manifest<Kinds.DaemonSet>.named(name, in: AddOnObjects.namespace))
+    let pods = pass.list(
+      ObjectQuery<Manifest<Kinds.Pod>>(
+        namespace: AddOnObjects.namespace, labels: ["app.kubernetes.io/name": name]))
+    let all = (sets?.map { $0.body["spec"]["template"] } ?? []) + (pods?.map(\.body) ?? [])
+    return all.compactMap { $0["spec"]["containers"].elements.first?["args"].elements.map(\.text) }
   }
 
   private var arguments: [String] {
     var flags = Self.furtherFlags.merging(Self.firstFlags.map { ($0, $1) }) { own, _ in own }
     let chosen = TraefikFlags(in: cluster.setup).all
-    if !providers.hasRanks { flags[Self.strictPrefixFlag] = nil }
+    flags[Self.strictPrefixFlag] = nil
     flags.merge(api?.flags ?? [:]) { own, _ in own }
     if providers.hasNginx {
       for (name, value) in Self.nginxFlags {
@@ -138,20 +138,19 @@ package struct TraefikPod {
   }
 
   private static let firstContainer: JSONValue = [
-    "name": "traefik", "image": .string(Pin.traefik.image(Pin.traefik.versions.last ?? "")),
+    "name": "traefik", "image": .string(Pin.traefik.image("3.7.1")),
     "args": .array(firstFlags.map { "--\($0)=\($1)" }),
     "resources": ["requests": ["cpu": "20m", "memory": "48Mi"]],
     "readinessProbe": ["httpGet": ["path": "/ping", "port": 8080], "periodSeconds": 2],
   ]
 
-  /// What release 0.4.0 writes.
+  /// The DaemonSet that release 0.4.0 has stored, without a record of its fields.
   var earlierDaemonSet: JSONValue {
     objects.daemonSet(container: Self.firstContainer, pod: template)
   }
 
   /// Returns the directories that get an empty volume. The operator may have mounted one already.
   private func scratchDirectories(in existing: JSONValue) -> [(key: String, value: String)] {
-    guard !providers.hasFifthRelease else { return [] }
     let mounts = existing["spec"]["template"]["spec"]["containers"].elements.prefix(1)
       .flatMap { $0["volumeMounts"].elements }
     return Self.writableDirectories.filter { name, path in
@@ -161,7 +160,6 @@ package struct TraefikPod {
 
   /// - Parameter existing: the fields of the DaemonSet as it is.
   func daemonSet(_ placement: JSONValue, replacing existing: JSONValue) -> JSONValue {
-    guard providers.isCurrent else { return earlierDaemonSet }
     var mounts: [JSONValue] = [["name": "muster", "mountPath": .string(Self.directory)]]
     var volumes: [JSONValue] = [["name": "muster", "configMap": ["name": .string(objects.name)]]]
     for (name, path) in scratchDirectories(in: existing) {
@@ -175,20 +173,15 @@ package struct TraefikPod {
     container["terminationMessagePolicy"] = "FallbackToLogsOnError"
     // Each provider reads its routes by itself, and /ping answers before any has.
     container["readinessProbe"]["httpGet"]["path"] = .string(OwnRoutes.readyPath)
-    if providers.hasNginx, providers.hasFifthRelease {
-      let request: JSONValue = [
-        "path": "/", "port": 8000,
-        "httpHeaders": [["name": "Host", "value": .string(OwnRoutes.readyHost)]],
-      ]
-      container["startupProbe"] = ["httpGet": request, "periodSeconds": 2, "failureThreshold": 300]
-    } else if providers.hasNginx {
+    if providers.hasNginx {
       // That provider has routes only on the public entry points, which the operator may close to
       // the kubelet. It gets four seconds more than the standard one.
       container["readinessProbe"]["successThreshold"] = 3
     }
     var pod = template.merged(with: placement)
     pod["spec"]["volumes"] = .array(volumes)
-    if cluster.setup[\.dedicatedServers] {
+    // A node that the operator has chosen gets a pod, also if it is a tainted server.
+    if cluster.setup[\.dedicatedServers] || !cluster.setup[\.ingressNodes].isEmpty {
       pod["spec"]["tolerations"] = AddOnObjects.serverTolerations
     }
     return objects.daemonSet(container: container, pod: pod)

@@ -68,41 +68,52 @@ struct TraefikVerdict {
 
   /// Returns nil unless Traefik lists a route of an Ingress without its password or TLS options.
   mutating func lostProtection(
-    of ingress: Ingress, _ provider: IngressProvider, _ pass: inout ControllerPass
-  ) -> IngressProblem? {
-    let routes = traefik.settledRoutes(of: ingress) ?? []
-    if ingress.hasTLSOptions(with: provider), let error = tlsConflict(among: routes) {
-      return IngressProblem(
-        of: ingress,
-        "is served without its client certificates or TLS options. Traefik says: \(error)",
+    of ingress: Ingress, _ provider: IngressProvider, among all: ObjectList<Ingress>,
+    _ pass: inout ControllerPass
+  ) -> ProtectionGap? {
+    guard let routes = traefik.settledRoutes(of: ingress) else { return nil }
+    let edit = pass.command("edit", ingress)
+    if ingress.hasTLSOptions(with: provider), let error = tlsConflict(of: routes, among: all) {
+      return ProtectionGap(
+        reason: "its host has lost its client certificates or TLS options. Traefik says: \(error)",
         fix: "give all routes of that host the same TLS options, as in one Ingress")
     }
-    guard provider == .nginx, ingress[nginx: "auth-type"] != nil,
-      let open = routes.first(where: Self.lacksPassword)
-    else { return nil }
-    let edit = pass.command("edit", ingress)
-    if open.name.contains("default-backend"), ingress.spec.defaultBackend != nil {
-      return IngressProblem(
-        of: ingress, "is served without its password at its defaultBackend",
-        fix: "replace that by a path /: \(edit)")
+    guard provider == .nginx, ingress.hasOwnNginxRoutes else { return nil }
+    if ingress.hasTLSOptions(with: .nginx), routes.allSatisfy({ $0.tlsOptions?.isEmpty != false }) {
+      return ProtectionGap(
+        reason: "it has no route with its client certificates\(words(about: ingress, &pass))",
+        fix: "create its auth-tls-secret, or correct it: \(edit)")
     }
-    let words = errors(&pass).ingresses[ingress.fullName].map { ". Traefik says: \($0)" }
-    return IngressProblem(
-      of: ingress, "is served without its password\(words ?? "")",
+    let open = ingress[nginx: "auth-type"] == nil ? [] : routes.filter(Self.lacksPassword)
+    guard !open.isEmpty else { return nil }
+    if ingress.spec.defaultBackend != nil, open.allSatisfy({ $0.name.contains("default-backend") })
+    {
+      return ProtectionGap(
+        reason: "its defaultBackend has no password", fix: "replace that by a path /: \(edit)",
+        isAtDefaultBackend: true)
+    }
+    return ProtectionGap(
+      reason: "its route has no password\(words(about: ingress, &pass))",
       fix: "create its auth-secret, or correct it: \(edit)")
   }
 
-  /// Returns Traefik's complaint that the routes of a host differ in their TLS options. Before
-  /// version 3.7.5, it tells only one of the routes with the same options, which may be a denial.
-  private func tlsConflict(among routes: [TraefikRoute]) -> String? {
-    func complaint(_ route: TraefikRoute) -> String? {
-      route.errors.first { $0.contains("default TLS options") }
+  /// Returns a sentence to append; it is empty if Traefik's log has none.
+  private mutating func words(about ingress: Ingress, _ pass: inout ControllerPass) -> String {
+    errors(&pass).ingresses[ingress.fullName].map { ". Traefik says: \($0)" } ?? ""
+  }
+
+  /// Returns Traefik's complaint that the users' routes of a host differ in their TLS options.
+  /// Before version 3.7.5, it tells only one of the routes with the same options.
+  private func tlsConflict(of routes: [TraefikRoute], among all: ObjectList<Ingress>) -> String? {
+    for host in Set(routes.flatMap { $0.arguments(of: "Host") }).sorted() {
+      let listed = (traefik.latest ?? []).filter { $0.arguments(of: "Host").contains(host) }
+      // The denial that closes a host of the class nginx is a conflict by itself.
+      let ofUsers = listed.filter { $0.ingress.map { all[$0]?.isOwnRoute == false } ?? true }
+      guard Set(ofUsers.compactMap(\.tlsOptions)).count > 1 else { continue }
+      let errors = listed.flatMap(\.errors)
+      if let error = errors.first(where: { $0.contains("default TLS options") }) { return error }
     }
-    let hosts = Set(routes.flatMap { $0.arguments(of: "Host") })
-    let neighbours = (traefik.latest ?? []).filter {
-      complaint($0) != nil && !hosts.isDisjoint(with: $0.arguments(of: "Host"))
-    }
-    return (routes + neighbours).compactMap(complaint).first
+    return nil
   }
 
   /// The provider for nginx names the middlewares that it makes after their purposes.
@@ -114,7 +125,8 @@ struct TraefikVerdict {
 
   /// Names the dropped routes that come from no Ingress.
   mutating func reportOthers(_ pass: inout ControllerPass) {
-    var dropped = traefik.otherDropped.map {
+    // A keeper is dropped along with its original.
+    var dropped = traefik.otherDropped.filter { !$0.name.contains("-muster-keep-") }.map {
       OtherRoute(
         name: $0.name, rule: $0.rule, words: Self.words(about: $0, errors(&pass)),
         isProtected: !$0.middlewares.isEmpty || $0.tlsOptions?.isEmpty == false)
@@ -125,7 +137,7 @@ struct TraefikVerdict {
       let name = escapedForDisplay(route.name, upTo: 200)
       pass.alerts.append(
         Alert(
-          route.isProtected && providers.judgesProtection
+          route.isProtected
             ? IngressRouteController.protectionCondition : IngressRouteController.condition,
           of: name,
           text: "the route \(escapedForDisplay(route.rule, upTo: 200)) (\(name)) is not served. "
@@ -144,7 +156,7 @@ struct TraefikVerdict {
   private mutating func unlistedRoutes(_ pass: inout ControllerPass) -> [OtherRoute] {
     let listed = Set(traefik.latest?.filter { $0.ingress == nil }.map(\.rule) ?? [])
     var unlisted: [OtherRoute] = []
-    for object in traefik.settledIngressRoutes {
+    for object in traefik.settledIngressRoutes where !object.metadata.isManaged {
       let spec = object.body["spec"]
       for route in spec["routes"].elements where !listed.contains(route["match"].text) {
         // Without an error, it may be for another Traefik.

@@ -33,8 +33,6 @@ final class FakeHost: ControllerHost {
     /// Takes the place of that list, for routes that follow the objects.
     var currentRoutes: (@Sendable () throws -> [TraefikRoute])?
     var traefikLog = TraefikLog()
-    /// With which the ingress answers every request.
-    var pageStatus: Int?
     /// Carries out the order of a certificate.
     var ca: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
   }
@@ -126,10 +124,7 @@ final class FakeHost: ControllerHost {
     case .volume(.compare): .isUnchanged(state.areVolumesUnchanged)
     case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
     case .switchOff: .notSwitchedOff(problem: nil)
-    case .ingress(.listKeys(let name, _, _)): .keys([name])
     case .ingress(.readCertificate): .validity(nil)
-    case .ingress(.findProxy): .isProxied(false)
-    case .ingress(.request): .status(state.pageStatus)
     case .ingress(.listRoutes):
       try (state.currentRoutes?() ?? state.routes).map { .routes($0, pod: "traefik") }
         ?? .noAnswer("refused")

@@ -54,17 +54,10 @@ extension TraefikRoute {
 }
 
 extension ControllerBench {
-  /// Turns the ingress on, as in a cluster from before the setting `ingress.ranks`.
   func enableIngress() throws {
-    host.state.members[0] = FakeHost.member(1, release: "0.7.0")
+    host.state.settings["ingress.guard"] = "on"
     host.state.settings["ingress"] = "on"
     try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"ports": [{"port": 80}]}}"#)
-  }
-
-  /// Gives the ingress the settings of a new cluster.
-  func makeIngressNew() {
-    host.state.settings["ingress.guard"] = "on"
-    host.state.settings["ingress.ranks"] = "off"
   }
 
   func ownRoutes(_ kind: String) throws -> [Ingress] {

@@ -1,0 +1,141 @@
+import KubernetesObjects
+import TraefikReports
+
+/// One path of an Ingress on one host, and the priority that Traefik gives it.
+struct IngressPath {
+  enum Role {
+    case open
+    /// Its requests must not reach a route without its protection.
+    case protected
+    /// Traefik would serve it without its protection, so its requests must get 403.
+    case exposed
+    /// The redirect to HTTPS that its Ingress asks for.
+    case redirect
+  }
+
+  let ingress: Ingress
+  let provider: IngressProvider
+  let host: String
+  let path: Ingress.Path
+  let shape: PathShape
+  /// Equal for paths that keep the same strangers out.
+  let protection: [String: String]
+  /// The priorities that its route may have, without an alias or a canary.
+  let ownLengths: ClosedRange<Int>
+  /// How much longer the rule of its canary may be.
+  let canaryLength: Int
+  /// Whether its prefix may end within a segment.
+  let isLoose: Bool
+  /// Whether a neighbour's rewrite may have turned its prefix into a regular expression.
+  let mayBePattern: Bool
+  /// The entry points that its route is meant for.
+  private(set) var entryPoints: Set<String>
+  private(set) var role: Role
+  /// A named host comes before a wildcard, then the path's rank, and then the protected path.
+  private(set) var rank: [Int]
+  /// No route of it has a higher priority.
+  private(set) var highest: Int
+  /// The hosts that Traefik leaves out, although it is for any host.
+  private(set) var excludedHosts: Set<String> = []
+
+  init(
+    _ place: HostPath, of ingress: Ingress, _ provider: IngressProvider, as role: Role,
+    _ context: PathContext
+  ) {
+    let isNginx = provider == .nginx
+    let host = place.host
+    // The default backend of all hosts has the lowest priority.
+    let isLastResort = host.isEmpty && place.path.path.isEmpty
+    let path = isLastResort ? Ingress.Path("/", to: place.path.backend) : place.path
+    let shape = PathShape(
+      path.path, Self.matcher(of: path, in: ingress, provider), isForNginx: isNginx)
+    self.ingress = ingress
+    self.provider = provider
+    self.host = host
+    self.path = path
+    self.shape = shape
+    self.role = role
+    protection = IngressProtection.annotations(of: ingress)
+    entryPoints = isNginx ? Set(Ingress.usualEntryPoints) : context.entryPoints(of: ingress)
+    isLoose = !isNginx && shape.isNamedPrefix && context.strictness.contains(false)
+    mayBePattern = isNginx && shape.matcher == .prefix && context.patternHosts.contains(host)
+    canaryLength = isNginx ? context.canaryLength(of: path, in: ingress) : 0
+
+    var lengths = (isNginx ? [true] : context.strictness).map {
+      shape.ruleLength(on: host, isStrict: $0)
+    }
+    if mayBePattern, !path.path.isEmpty {
+      let pattern = PathShape(path.path, .pattern, isForNginx: true)
+      lengths.append(pattern.ruleLength(on: host, isStrict: true))
+    }
+    if !isNginx, let chosen = ingress.ownPriority { lengths = [chosen] }
+    if isLastResort { lengths = [Int(Int32.min)] }
+    ownLengths = (lengths.min() ?? 0)...(lengths.max() ?? 0)
+    let aliases = isNginx && !host.isEmpty ? ingress.aliases : []
+    let aliasLength = aliases.map { Self.aliasOverhead + $0.utf8.count }.reduce(0, +)
+    highest = ownLengths.upperBound + aliasLength + canaryLength
+    let hostRank = host.isEmpty ? 0 : host.hasPrefix("*") ? 1 : 2
+    rank = [hostRank] + shape.rank + [role == .open ? 0 : 1, 0]
+  }
+
+  /// What one alias adds to a rule, beside its name.
+  static let aliasOverhead = #"( || Host(""))"#.count
+
+  private static func matcher(
+    of path: Ingress.Path, in ingress: Ingress, _ provider: IngressProvider
+  ) -> PathShape.Matcher {
+    if path.path.isEmpty { return .prefix }
+    if path.pathType == "Exact" { return .exact }
+    if provider == .nginx { return ingress.asksForPatterns ? .pattern : .prefix }
+    guard path.pathType == Ingress.freeType else { return .prefix }
+    return ["Path": .exact, "PathRegexp": .pattern][ingress[router: "pathmatcher"] ?? ""] ?? .prefix
+  }
+
+  /// Its route has no lower priority.
+  var lowest: Int { ownLengths.lowerBound }
+
+  var hasOwnPriority: Bool { provider == .standard && ingress.ownPriority != nil }
+
+  /// Whether Kubernetes's specification says which requests it gets.
+  var isSpecified: Bool { shape.matcher != .pattern && !mayBePattern && !hasOwnPriority }
+
+  /// The entry points on which its route takes requests. With `router.tls`, it takes no plain HTTP.
+  var reach: Set<String> {
+    let needsTLS = provider == .standard && role != .redirect && ingress.asksForTLS
+    return needsTLS ? entryPoints.subtracting(["web"]) : entryPoints
+  }
+
+  /// Returns the redirect of its plain HTTP requests. That stands above its own route, and below a
+  /// route that serves the same path by HTTP in its place.
+  var redirect: IngressPath {
+    var redirect = self
+    redirect.role = .redirect
+    redirect.entryPoints = ["web"]
+    redirect.rank[rank.count - 1] = 1
+    if !reach.contains("web") { redirect.rank[rank.count - 2] = -1 }
+    return redirect
+  }
+
+  /// Takes Traefik's word where a version of it writes a longer rule than muster expects.
+  mutating func adopt(_ routes: [TraefikRoute]) {
+    let place = HostPath(host: host, path: path)
+    guard provider == .nginx, !path.path.isEmpty else { return }
+    for route in routes where place.isMentioned(by: route) {
+      guard route.arguments(of: "PathPrefix", "PathRegexp").isEmpty == (shape.matcher == .exact)
+      else { continue }
+      highest = max(highest, route.priority ?? highest)
+      excludedHosts = route.excludedHosts
+    }
+  }
+
+  /// Returns false if no request matches both.
+  func mayOverlap(_ lower: IngressPath) -> Bool {
+    shape.mayOverlap(lower.shape) && !reach.isDisjoint(with: lower.reach)
+      && !HostName.covers(lower.excludedHosts, host)
+  }
+
+  /// Returns whether it is protected, and another path lacks that protection.
+  func isExposed(by other: IngressPath) -> Bool {
+    role == .exposed || role == .protected && other.protection != protection
+  }
+}

@@ -1,0 +1,68 @@
+/// The paths of requests that one path of an Ingress matches.
+struct PathShape {
+  enum Matcher { case exact, prefix, pattern }
+
+  private static let operators = #"\^$*+?()[]{}|"#
+
+  let matcher: Matcher
+  /// For a pattern, the regular expression that Traefik compiles. It is empty for any path.
+  let text: String
+  /// Every matching path begins so. It has no slash at its end.
+  let stem: String
+
+  init(_ path: String, _ matcher: Matcher, isForNginx: Bool = false) {
+    self.matcher = matcher
+    text = matcher == .pattern && isForNginx ? "(?i)^" + path : path
+    var literal = path[...]
+    if matcher == .pattern {
+      literal = path.prefix { !Self.operators.contains($0) }
+      if literal.endIndex < path.endIndex, literal.last == "." { literal.removeLast() }
+    }
+    stem = String(literal.last == "/" ? literal.dropLast() : literal)
+  }
+
+  /// The higher rank is more specific: the longer path, and then the exact one.
+  var rank: [Int] { [text.isEmpty ? -1 : stem.count, matcher == .exact ? 1 : 0] }
+
+  /// Whether it is a prefix other than `/`. Traefik's standard provider lets `/a` match `/about`.
+  var isNamedPrefix: Bool { matcher == .prefix && !stem.isEmpty }
+
+  /// Returns false if no request matches both.
+  func mayOverlap(_ other: PathShape) -> Bool {
+    matcher != .exact && other.stem.hasPrefix(stem)
+      || other.matcher != .exact && stem.hasPrefix(other.stem) || text == other.text
+  }
+
+  /// Returns a regular expression for it.
+  /// - Parameter isStrict: whether a prefix matches only whole segments, as Kubernetes specifies.
+  func expression(isStrict: Bool) -> String {
+    switch matcher {
+    case .pattern: text
+    case .exact: "^\(Self.escaped(text))$"
+    case .prefix: isStrict ? "^\(Self.escaped(stem))(/|$)" : "^\(Self.escaped(text))"
+    }
+  }
+
+  /// Returns the length of Traefik's rule for it on a host, which is the route's priority.
+  func ruleLength(on host: String, isStrict: Bool) -> Int {
+    var parts = host.isEmpty ? [] : [Self.call("Host", host)]
+    if isStrict, isNamedPrefix {
+      parts.append("(\(Self.call("Path", stem)) || \(Self.call("PathPrefix", stem + "/")))")
+    } else if !text.isEmpty {
+      let name = matcher == .exact ? "Path" : matcher == .prefix ? "PathPrefix" : "PathRegexp"
+      parts.append(Self.call(name, text))
+    }
+    return parts.joined(separator: " && ").utf8.count
+  }
+
+  /// Returns one condition of a rule of Traefik.
+  static func call(_ name: String, _ argument: String) -> String {
+    let quoted = argument.replacing(#"\"#, with: #"\\"#).replacing(#"""#, with: #"\""#)
+    return "\(name)(\"\(quoted)\")"
+  }
+
+  /// Returns a regular expression that matches a text.
+  static func escaped(_ text: String) -> String {
+    text.map { $0 == "." || operators.contains($0) ? "\\\($0)" : "\($0)" }.joined()
+  }
+}

@@ -1,0 +1,164 @@
+import KubernetesObjects
+
+/// Finds the routes that give each request to its most specific path, as Kubernetes specifies.
+///
+/// Traefik ranks routes by the length of their rules, so the prefix `/` beats the exact `/admin`.
+/// A path that would lose gets a copy with a priority that is just high enough. An IngressRoute
+/// that the copy would pass gets a copy, too.
+///
+/// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
+/// stands just below each protected path. It answers only while that route is missing.
+struct RouteOrder {
+  /// A route that muster adds for a path.
+  struct Addition {
+    enum Kind {
+      case copy, denial, redirect
+      /// Keeps the requests that a route of an IngressRoute has won from the path.
+      case keeper(IngressRouteRule)
+    }
+
+    let kind: Kind
+    let path: IngressPath
+    let priority: Int
+    /// Whether its prefix matches only whole segments. Otherwise it has the path's own rule.
+    let isStrict: Bool
+  }
+
+  private struct Placed {
+    let path: IngressPath
+    /// The highest priority among its route and the additions for it.
+    let top: Int
+    var isRaised: Bool { top > path.highest || path.role == .redirect }
+  }
+
+  private(set) var additions: [Addition] = []
+  /// The protected paths that can have no copy, with the path that gets their requests.
+  private(set) var outranked: [(path: IngressPath, winner: IngressPath)] = []
+  private let byHost: [String: [IngressPath]]
+  /// In the order of their priorities.
+  private let rules: [IngressRouteRule]
+  /// By host. Paths are placed in the order of their ranks.
+  private var placed: [String: [Placed]] = [:]
+
+  init(_ paths: [IngressPath], beside rules: [IngressRouteRule]) {
+    byHost = Dictionary(grouping: paths, by: \.host)
+    self.rules = rules.sorted { $0.priority < $1.priority }
+    for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
+      let top = place(path)
+      placed[path.host, default: []].append(Placed(path: path, top: max(top, path.highest)))
+    }
+  }
+
+  /// Adds the routes for a path, and returns their highest priority.
+  private mutating func place(_ path: IngressPath) -> Int {
+    let rivals = rivals(of: path)
+    let priorities = rivals.map(\.top) + competitors(of: path)
+    let isBeaten = !priorities.isEmpty
+    // Traefik takes the priority 0 for none.
+    let bar = max(priorities.max() ?? 0, 0)
+    switch path.role {
+    case .exposed:
+      return add([.denial], for: path, above: max(bar, path.highest), isStrict: false)
+    case .redirect:
+      let isStrict = rivals.contains { $0.isRaised && $0.path.ingress == path.ingress }
+      return add([.redirect], for: path, above: max(bar, path.lowest - 1), isStrict: isStrict)
+    case .open:
+      guard isBeaten, path.canRise(above: bar) else { return path.highest }
+      return add([.copy], for: path, above: bar, isStrict: true)
+    case .protected:
+      if isBeaten, path.canRise(above: bar) {
+        return add([.denial, .copy], for: path, above: max(bar, path.lowest - 1), isStrict: true)
+      }
+      if let winner = rivals.last(where: { path.isExposed(by: $0.path) }) {
+        outranked.append((path, winner.path))
+        // A prefix may have lost only some of its requests.
+        if path.shape.matcher == .exact {
+          return add([.denial], for: path, above: bar, isStrict: true)
+        }
+      }
+      let below = path.lowest == 1 ? -1 : path.lowest - 1
+      additions.append(Addition(kind: .denial, path: path, priority: below, isStrict: false))
+      return path.highest
+    }
+  }
+
+  /// Stacks some routes above a priority, and returns the highest that they reach.
+  private mutating func add(
+    _ kinds: [Addition.Kind], for path: IngressPath, above bar: Int, isStrict: Bool
+  ) -> Int {
+    var top = bar
+    for kind in kinds {
+      top += 1
+      additions.append(Addition(kind: kind, path: path, priority: top, isStrict: isStrict))
+      if case .copy = kind { top = path.highestOfCopy(at: top) }
+    }
+    for rule in rules
+    where path.lowest <= rule.priority && rule.priority <= top && rule.mayOverlap(path)
+      && !rule.yields(to: path)
+    {
+      top += 1
+      additions.append(Addition(kind: .keeper(rule), path: path, priority: top, isStrict: isStrict))
+    }
+    return top
+  }
+
+  /// Returns the less specific paths that a path has to rise above.
+  private func rivals(of path: IngressPath) -> [Placed] {
+    let hosts = Set([path.host, HostName.wildcard(above: path.host), ""])
+    return hosts.sorted().flatMap { placed[$0] ?? [] }.filter { rival in
+      Self.threatens(rival, path) && rival.path.rank != path.rank && path.mayOverlap(rival.path)
+        && Self.yields(rival, to: path)
+    }
+  }
+
+  private static func threatens(_ rival: Placed, _ path: IngressPath) -> Bool {
+    if rival.top >= path.lowest { return true }
+    // A denial needs a priority between the two. And Traefik's `/a/` leaves `/a` to any rival.
+    let lacksStem = path.isLoose && path.path.path.hasSuffix("/")
+    return (rival.top == path.lowest - 1 || lacksStem) && path.isExposed(by: rival.path)
+  }
+
+  private static func yields(_ rival: Placed, to path: IngressPath) -> Bool {
+    let other = rival.path
+    let areSpecified = path.isSpecified && other.isSpecified
+    // muster's additions take no requests from a more specific path.
+    if rival.isRaised, path.highest >= other.lowest || areSpecified && other.role != .redirect {
+      return true
+    }
+    if path.role == .redirect, other.host == path.host, other.ingress == path.ingress {
+      return true
+    }
+    // An open path leaves a rule for any host alone, since a site may rely on that.
+    guard path.isExposed(by: other) else { return areSpecified && other.host == path.host }
+    // A chosen priority decides between two protections, and between equal paths.
+    guard path.hasOwnPriority || other.hasOwnPriority else { return true }
+    return other.protection.isEmpty
+      && (other.host, other.shape.rank) != (path.host, path.shape.rank)
+  }
+
+  /// Returns the priorities of the other routes that would get requests of a protected path: open
+  /// IngressRoutes, and prefixes like `/pub` that Traefik also matches with `/publications`.
+  private func competitors(of path: IngressPath) -> [Int] {
+    guard path.role == .protected else { return [] }
+    let open = rules.filter { $0.yields(to: path) }.map(\.priority)
+    let hosts = byHost.filter { HostName.covers([path.host], $0.key) }
+    let loose = hosts.values.flatMap { neighbours in
+      neighbours.filter { other in
+        other.isLoose && path.rank.lexicographicallyPrecedes(other.rank)
+          && other.mayOverlap(path) && path.isExposed(by: other)
+          && (other.host != path.host || other.shape.stem != path.shape.stem)
+          && !neighbours.contains { Self.stands($0, between: path, and: other) }
+      }
+    }
+    return (open + loose.map(\.highest)).filter { $0 >= path.lowest - 1 }
+  }
+
+  /// Returns whether a prefix is more specific than one path, and gets all that another one leaves.
+  private static func stands(_ prefix: IngressPath, between low: IngressPath, and high: IngressPath)
+    -> Bool
+  {
+    prefix.shape.matcher == .prefix && prefix.role != .redirect
+      && high.shape.stem.hasPrefix(prefix.shape.stem + "/")
+      && low.rank.lexicographicallyPrecedes(prefix.rank) && prefix.reach.isSuperset(of: low.reach)
+  }
+}

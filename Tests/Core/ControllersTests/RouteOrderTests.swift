@@ -1,0 +1,206 @@
+import KubernetesObjects
+import Membership
+import PlainText
+import Raft
+import Testing
+import TraefikReports
+
+@testable import IngressRules
+
+private let password = ["router.middlewares": "shop-password@kubernetescrd"]
+
+private func site(_ path: String, _ type: String = "Prefix", on host: String = "a.io") -> Ingress {
+  Ingress("\(host) \(type) \(path)", hosts: [host], path: path, type: type)
+}
+
+private func ingressRoute(_ match: String, isProtected: Bool) -> [IngressRouteRule] {
+  var object = Manifest<Kinds.IngressRoute>(named: "board", in: "shop")
+  let middlewares: JSONValue = isProtected ? [["name": "password"]] : []
+  object.body = ["spec": ["routes": [["match": .string(match), "middlewares": middlewares]]]]
+  return IngressRouteRule.all(in: [object])
+}
+
+/// The order of some Ingresses, each with one path.
+private struct Arrangement {
+  let paths: [IngressPath]
+  let order: RouteOrder
+
+  init(_ ingresses: [Ingress], beside rules: [IngressRouteRule] = [], arguments: [[String]] = []) {
+    let context = PathContext(
+      nginx: ingresses.filter { $0.className == "nginx" }, arguments: arguments,
+      flags: TraefikFlags(in: KubernetesSetup()))
+    paths = ingresses.filter(\.hasOwnNginxRoutes).flatMap { ingress -> [IngressPath] in
+      let provider: IngressProvider = ingress.className == "nginx" ? .nginx : .standard
+      let path = IngressPath(
+        ingress.hostPaths(for: provider)[0], of: ingress, provider,
+        as: IngressProtection.protects(ingress, with: provider) ? .protected : .open, context)
+      return ingress.asksForRedirect ? [path, path.redirect] : [path]
+    }
+    order = RouteOrder(paths, beside: rules)
+  }
+
+  /// The additions from the lowest to the highest, like `copy /admin`.
+  var additions: [String] {
+    order.additions.sorted { $0.priority < $1.priority }.map {
+      "\("\($0.kind)".prefix { $0 != "(" }) \($0.path.path.path)"
+    }
+  }
+
+  /// Returns the priorities of the route that gets the requests of a path.
+  func priorities(of path: IngressPath) -> ClosedRange<Int> {
+    for addition in order.additions where addition.path.identity == path.identity {
+      guard case .copy = addition.kind else { continue }
+      return addition.priority...max(path.highest, path.highestOfCopy(at: addition.priority))
+    }
+    return path.lowest...path.highest
+  }
+
+  func denial(of path: IngressPath) -> Int? {
+    order.additions.first { addition in
+      if case .denial = addition.kind { addition.path.identity == path.identity } else { false }
+    }?.priority
+  }
+}
+
+/// `test_ingress_laws` tries the same rules on the real Traefik.
+@Suite struct RouteOrderTests {
+  @Test(
+    "A protected path and its denial stand above all less specific paths, in either class",
+    arguments: 1...40)
+  func order(seed: Int) throws {
+    var random = SplitMix64(seed: UInt64(seed))
+    // Both lists end with what is most specific, and all of it matches a.io/a/b/c.
+    let places = [("/", "Prefix"), ("/a/", "Prefix"), ("/a/b", "Prefix"), ("/a/b/c", "Exact")]
+    var ingresses: [Ingress] = []
+    for host in ["", "*.io", "a.io"] {
+      for (path, type) in places where Bool.random(using: &random) {
+        let isNginx = !host.isEmpty && Bool.random(using: &random)
+        let key = isNginx ? "auth-url" : "router.middlewares"
+        let ingress = site(path, type, on: host)
+          .with(Bool.random(using: &random) ? [key: "\(ingresses.count)"] : [:])
+        ingresses.append(isNginx ? ingress.forNginx() : ingress)
+      }
+    }
+    let arranged = Arrangement(ingresses.shuffled(using: &random))
+    let paths = ingresses.flatMap { ingress in arranged.paths.filter { $0.ingress == ingress } }
+    for (index, path) in paths.enumerated() {
+      let own = arranged.priorities(of: path).lowerBound
+      for lower in paths[..<index] {
+        let top = arranged.priorities(of: lower).upperBound
+        if path.role == .protected {
+          let denial = try #require(arranged.denial(of: path))
+          #expect(top < denial && denial < own)
+        } else if lower.host == path.host {
+          #expect(top < own)
+        }
+      }
+    }
+  }
+
+  @Test("Paths that Traefik orders rightly get no copy")
+  func nothingNeeded() {
+    let sites = [site("/"), site("/api"), site("/api/admin").with(password), site("/", on: "")]
+    #expect(Arrangement(sites).additions == ["denial /api/admin"])
+  }
+
+  @Test("An open site leaves a rule for any host alone, and a protected one does not")
+  func anyHost() {
+    let grafana = site("/grafana-dashboards", on: "")
+    #expect(Arrangement([site("/"), grafana]).additions == [])
+    #expect(Arrangement([site("/").with(password), grafana]).additions == ["denial /", "copy /"])
+  }
+
+  @Test("An open prefix keeps only its own segments from a protected site")
+  func loosePrefix() throws {
+    let arranged = Arrangement([site("/").with(password), site("/pub")])
+    #expect(arranged.additions == ["denial /", "copy /", "copy /pub"])
+    let copy = arranged.paths[1].copy(priority: 1)
+    #expect(copy.spec.rules[0].paths[0].path == "/{0}^/pub(/|$)")
+    #expect(copy[router: "pathmatcher"] == "PathRegexp")
+  }
+
+  @Test("A protected prefix that ends in a slash also gets the path without it")
+  func trailingSlash() {
+    #expect(Arrangement([site("/"), site("/admin/").with(password)]).additions.count == 2)
+  }
+
+  @Test("While some pods have strict prefixes, the order holds for both kinds")
+  func strictPods() {
+    let sites = [site("/api"), site("/api/administration", "Exact").with(password)]
+    let strict = ["--providers.kubernetesingress.strictprefixmatching=true"]
+    #expect(Arrangement(sites).additions.count == 1)
+    #expect(Arrangement(sites, arguments: [strict, []]).additions.count == 2)
+  }
+
+  @Test("A protected path of the class nginx rises above a canary, by an alias")
+  func canary() throws {
+    let admin = site("/admin").forNginx(["auth-type": "basic"])
+    let canary = site("/").forNginx(["canary": "true", "canary-by-header": "X-Canary"])
+    let arranged = Arrangement([site("/").forNginx(), admin, canary])
+    let priority = arranged.priorities(of: arranged.paths[1]).lowerBound
+    #expect(
+      priority > #"(Host("a.io") && PathPrefix("/")) && (Header("X-Canary", "always"))"#.count)
+    let copy = arranged.paths[1].copy(priority: priority)
+    let alias = try #require(copy[nginx: "server-alias"])
+    let rule = #"(Host("a.io") || Host("\#(alias)")) && (Path("/admin") || PathPrefix("/admin/"))"#
+    #expect(rule.count == priority && copy[nginx: "auth-type"] == "basic")
+  }
+
+  @Test("A protected path that can have no copy is named, and denied only if it is exact")
+  func noCopy() {
+    let admin = site("/admin", "Exact", on: "").forNginx(["auth-type": "basic"])
+    let arranged = Arrangement([site("/", on: ""), admin])
+    #expect(arranged.order.outranked.map(\.winner.path.path) == ["/"])
+    #expect(arranged.denial(of: arranged.paths[1]) == arranged.paths[0].highest + 1)
+  }
+
+  @Test(
+    "An IngressRoute that a copy passes keeps its requests, unless it is an open prefix above",
+    arguments: [
+      ("Host(`a.io`) && PathPrefix(`/`)", true, true),
+      ("Host(`a.io`) && PathPrefix(`/`)", false, false),
+      ("Host(`a.io`) && Method(`DELETE`)", false, true),
+      ("Host(`b.io`) && PathPrefix(`/`)", true, false), ("Host(`a.io`)", true, false),
+    ])
+  func keeper(match: String, isProtected: Bool, isKept: Bool) {
+    let arranged = Arrangement(
+      [site("/"), site("/in", "Exact").with(password)],
+      beside: ingressRoute(match, isProtected: isProtected))
+    #expect(arranged.additions == ["denial /in", "copy /in"] + (isKept ? ["keeper /in"] : []))
+  }
+
+  @Test("A keeper has its route's middlewares, and matches only the requests of the copy")
+  func keeperObject() throws {
+    let rules = ingressRoute("Host(`a.io`) && PathPrefix(`/`)", isProtected: true)
+    let order = Arrangement([site("/"), site("/in", "Exact")], beside: rules).order
+    let addition = try #require(order.additions.last)
+    let route = rules[0].keeper(for: addition).body["spec"]["routes"].elements[0]
+    #expect(
+      route["match"].text
+        == #"(Host(`a.io`) && PathPrefix(`/`)) && PathRegexp("^/in$") && HostRegexp("^a\\.io$")"#)
+    #expect(route["middlewares"] == [["name": "password"]])
+    #expect(route["priority"] == .number(addition.priority))
+  }
+
+  @Test("A redirect takes no request from another Ingress")
+  func redirect() {
+    let asking = site("/").with(["muster/redirect": "true"])
+    #expect(Arrangement([asking, site("/hooks")]).additions == ["redirect /"])
+    #expect(Arrangement([asking, site("/a")]).additions == ["redirect /", "copy /a"])
+    var lan = site("/").with(["router.entrypoints": "web"])
+    lan.metadata.name = "lan"
+    let secure = asking.with(["router.entrypoints": "websecure"])
+    #expect(Arrangement([secure, lan]).additions == ["redirect /", "copy /"])
+  }
+
+  @Test("A longer rule than muster expects counts, unless it leaves the host out")
+  func listedPriority() {
+    let paths = Arrangement([site("/", on: "").forNginx(), site("/").with(password)]).paths
+    for (excluded, count) in [("b.io", 2), ("a.io", 1)] {
+      var fallback = paths[0]
+      let rule = #"PathPrefix("/") && !Host("\#(excluded)")"#
+      fallback.adopt([TraefikRoute(rule, on: "web", ["priority": 90])])
+      #expect(RouteOrder([fallback, paths[1]], beside: []).additions.count == count)
+    }
+  }
+}
