@@ -194,14 +194,16 @@ def test_certificates_of_moved_sites(cluster: Cluster) -> None:
         desk.shell(f"ip address replace {PROXY}/24 dev switch")
         server.shell(f"echo {PROXY} tunnel.example.org cdn.example.org >>/etc/hosts")
         with on_desk(FOLDER / "front.log", PROGRAMS / "traefik", *FRONT_OPTIONS):
-            server.shell("muster set acme.email=me@example.org\n" + site("tunnel") + site("cdn") + site("shop"))
+            asking = "--annotation muster/redirect=true"
+            sites = site("tunnel") + site("cdn", options=asking) + site("shop", options=asking)
+            server.shell("muster set acme.email=me@example.org\n" + sites)
             for name in "tunnel", "cdn":
                 expect(f"{name} gets a certificate through a redirect", desk, visit(f"{name}.example.org"), "web")
             plain = f"curl --silent --include {ADDRESS} --header Host:"
             expect("a site whose proxy uses HTTPS redirects", desk, plain + "cdn.example.org", "301 Moved")
-            expect("status names the other proxy", server, "muster status", "no redirect to HTTPS for tunnel")
-            expect("whose visitors get the page", desk, visit("tunnel.example.org", "--insecure", PROXY), "web")
-            follow_advice(server, "default/tunnel", "a proxy")
+            expect(
+                "the other proxy's visitors get the page", desk, visit("tunnel.example.org", "--insecure", PROXY), "web"
+            )
         cluster.type(server, f"muster set traefik.entrypoints.web.forwardedheaders.trustedips={DESK}")
         expect("a trusted proxy gets the page", desk, f"{plain}{SHOP} --header X-Forwarded-Proto:https", "200 OK")
         expect("and other clients the redirect", desk, plain + SHOP, "301 Moved")

@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 from applications import ADDRESS, PROGRAMS, add_traefik
-from authority import CREDENTIALS, NAME_SERVER, authority
 from cluster import SERVERS, SINGLE, Cluster
 from machines import DESK, LAB, ROOT, Machine, run, write
 from support.checks import expect, refused, require
@@ -35,13 +34,11 @@ spec:
     - host: echo.example
       http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: echo, port: {number: 80}}}}]}
 """
-WILDCARD = """
+OTHER_CLASS = """
 apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: wildcard, namespace: kube-system}
-spec:
-  tls: [{hosts: ["*.example.org"], secretName: wildcard}]
-  rules: [{host: "*.example.org"}]
+kind: IngressClass
+metadata: {name: internal}
+spec: {controller: traefik.io/ingress-controller}
 """
 # Answers a request with its headers.
 ECHO = r'while read -r line && [ ${#line} -gt 1 ]; do all="$all $line"; done; printf "HTTP/1.0 200 OK\r\n\r\n$all"'
@@ -106,13 +103,17 @@ def test_ingress_failover(cluster: Cluster) -> None:
 
 
 def check_protection(server: Machine) -> None:
-    expect("an Ingress whose password has no effect is closed", desk, get("vault.example"), "=403")
-    expect("status names it", server, "muster status", "default/vault answers with 403", "auth-type")
-    expect("so does an Event", server, "muster kubectl describe ingress vault", "NotServedAsWritten", "auth-type")
+    """The Ingress `vault` has a password that its class ignores."""
+    refused("enable opens no site", server, "muster enable ingress", "default/vault would be open", "auth-type")
+    server.shell("muster set ingress=on ingress.guard=off")
+    expect("without the guard, health fails", server, "muster health", "default/vault is open to anybody", code=1)
+    server.shell("muster set ingress.guard=on")
+    expect("the guard closes it", desk, get("vault.example"), "=403")
+    expect("an Event names it", server, "muster kubectl describe ingress vault", "NotServedAsWritten", "auth-type")
     refused("a new one is refused", server, f"{CREATE} new --rule '/x=web:80' {PASSWORD}", "ingressClassName: nginx")
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
     server.shell(next(alert["fix"] for alert in alerts if alert["subject"] == "default/vault"))
-    expect("with the advised class, status misses the Secret", server, "muster status", "lacks the auth-secret")
+    expect("with the advised class, status misses the Secret", server, "muster status", "auth secret")
     expect("and it stays closed", desk, get("vault.example"), "=403")
     users = "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
     server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users)
@@ -122,30 +123,30 @@ def check_protection(server: Machine) -> None:
 
 def check_routes(server: Machine) -> None:
     server.shell(
-        f"""muster kubectl create service clusterip idle --tcp 80
-        {CREATE} all --rule '/*=web:80' --rule '/grafana*=web:80'
+        f"""muster kubectl apply -f - <<END{OTHER_CLASS}END
+        muster kubectl create service clusterip idle --tcp 80
+        {CREATE} all --rule '/*=web:80'
         {CREATE} idle --rule 'idle.example/*=idle:80'
         {CREATE} api --rule 'api.example/api*=web:80' --rule 'api.example/api/login=files:80'
-        {CREATE} old --rule 'old.example/*=files:80' --annotation kubernetes.io/ingress.class=public
+        {CREATE} inner --rule 'inner.example/*=files:80' --class internal
         {CREATE} lost --rule 'lost.example/*=web:80' --class contour"""
     )
     expect("an application without a pod gives 503", desk, get("idle.example"), "=503")
     expect("the longer path wins", desk, get("api.example/api/login"), "got 0")
-    expect("a host wins over a rule without one", desk, get("idle.example/grafana"), "=503")
-    expect("the old annotation for a class works", desk, get("old.example"), "got 0")
+    expect("a second Traefik's Ingress is marked", server, "muster kubectl get ingress -l muster/other-class", "inner")
+    expect("and is not served", desk, get("inner.example"), "web")
     expect("an Ingress that nothing serves is named", server, "muster status", "default/lost is not served")
 
 
 @pytest.mark.shape(SINGLE)
 def test_ingress_routes(cluster: Cluster) -> None:
-    """With `ingress.ranks=on`, paths rank rightly, a password is never dropped, and uploads may last."""
+    """Paths rank rightly, a password is never dropped, and uploads may last."""
     server = cluster.machines[0]
     add_traefik()
     listen = f"nc -ll -p 80 -e /busybox sh -c '{COUNT}'"
     server.shell(f"muster kubectl run files --image busybox:lab --port 80 --expose -- {listen}")
     server.shell(f"{CREATE} vault --class public --rule 'vault.example/*=web:80' {PASSWORD}")
     expect("status misses a controller", server, "muster status", "has no ingress controller")
-    cluster.type(server, "muster set ingress=on ingress.ranks=on")
     check_protection(server)
     uploads = []
     with ThreadPoolExecutor() as pool:
@@ -184,43 +185,31 @@ def test_ingress_providers(cluster: Cluster) -> None:
     expect("and the cluster is healthy", server, "muster health")
 
 
-def run_trial(server: Machine, module: str, address: str, seeds: range) -> None:
+def run_trial(server: Machine, seeds: range) -> None:
     """SITE_SEEDS may name other seeds."""
     write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
     kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
     chosen = os.environ.get("SITE_SEEDS", "").split() or [str(seed) for seed in seeds]
-    trial = ["env", f"PYTHONPATH={ROOT}/Tests/EndToEnd", "python3", "-m", f"support.{module}"]
+    trial = ["env", f"PYTHONPATH={ROOT}/Tests/EndToEnd", "python3", "-m", "support.site_trial"]
     places = ["--kubeconfig", kubeconfig, "--traefik", PROGRAMS / "traefik", "--applications", DESK]
-    print(run(*desk.enter(), *trial, *places, "--ingress", address, *chosen, limit=300 + 60 * len(chosen)))
+    print(run(*desk.enter(), *trial, *places, "--ingress", server.address, *chosen, limit=300 + 60 * len(chosen)))
 
 
 @pytest.mark.shape(SINGLE)
 def test_ingress_laws(cluster: Cluster) -> None:
-    """Generated sites get plain Traefik's answers, apart from the redirect and the denials of dropped routes."""
-    server = cluster.machines[0]
-    add_definitions(server, *KINDS)
-    server.shell(f"{CREATE} office --class nginx --rule 'office.invalid/*=web:80' {NGINX}/allowlist-source-range=none")
-    server.shell("muster kubectl apply -f -", WILDCARD)
-    with authority(cluster, lifetime=90 * 86400):
-        write(server.path("/root/dns.env"), CREDENTIALS)
-        acme = f"acme.email=me@example.org acme.dns=rfc2136 acme.credentials=/root/dns.env acme.resolvers={NAME_SERVER}"
-        cluster.type(server, f"muster set {acme} traefik.providers.providersthrottleduration=500ms")
-        expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "ingressnginx", "kubernetesgateway")
-        words = "default/office is not served. Traefik says:"
-        expect("a dropped protection fails health, in Traefik's words", server, "muster health", words, code=1)
-        server.shell("muster kubectl delete ingress office")
-        expect("the wildcard is there", server, "muster kubectl -n kube-system get secret wildcard")
-        run_trial(server, "site_trial", ADDRESS, range(1, 11))
-
-
-@pytest.mark.shape(SINGLE)
-def test_ingress_rank_laws(cluster: Cluster) -> None:
-    """With `ingress.ranks=on`, muster's routes harm no site and leave no hole, for generated Ingresses."""
+    """Generated sites keep the laws of `support.site_laws`, beside a Traefik that lacks muster's routes."""
     server = cluster.machines[0]
     add_traefik()
-    add_definitions(server, "traefik.io")
-    server.shell(f"{CREATE} first --class nginx --rule 'first.example/*=web:80'")
-    cluster.type(server, "muster set ingress=on ingress.ranks=on traefik.providers.providersthrottleduration=100ms")
-    expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "kubernetesingressnginx")
-    server.shell("muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 3m")
-    run_trial(server, "ranked_trial", server.address, range(1, 9))
+    add_definitions(server, *KINDS)
+    server.shell(
+        f"""{CREATE} office --class nginx --rule 'office.invalid/*=web:80' {NGINX}/allowlist-source-range=none
+        cd /root; openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=gate \\
+            -keyout gate.key -out gate.crt
+        muster kubectl create secret tls gate --cert gate.crt --key gate.key"""
+    )
+    cluster.type(server, "muster set ingress=on traefik.providers.providersthrottleduration=500ms")
+    expect("Traefik has all providers", server, DAEMON_SET, "kubernetescrd", "ingressnginx", "kubernetesgateway")
+    words = "default/office is not served. Traefik says:"
+    expect("a dropped protection fails health, in Traefik's words", server, "muster health", words, code=1)
+    server.shell("muster kubectl delete ingress office")
+    run_trial(server, range(1, 11))

@@ -47,6 +47,7 @@ spec:
 LIST = "nginx.ingress.kubernetes.io/whitelist-source-range"
 LISTED = f"{CREATE} solver --rule 'solver.example/*=web:80' --annotation {LIST}"
 NARROWED = f"muster kubectl annotate --overwrite ingress solver {LIST}=10.0.0.0/8"
+SNIPPET = "muster kubectl annotate --overwrite ingress solver nginx.ingress.kubernetes.io/configuration-snippet"
 desk = Machine("desk")
 
 
@@ -90,14 +91,21 @@ def check_reports(server: Machine) -> None:
         {CREATE} mixed --rule 'mixed.example/*=web:80' {options}
         {CREATE} strict --rule 'strict.example/*=web:80' {options}"""
     )
-    reasons = ["default/tool is", "auth secret", "mixed is served without its client certificates", "default/lost"]
+    reasons = ["tool gets a denial", "auth secret", "lost its client certificates", "default/lost"]
     expect("each lost protection fails health", server, "muster health", *reasons, code=1)
     require("the others are not named", not re.search("default/(works|strict)", server.shell("muster status")))
+    for name in "tool", "mixed":
+        expect(f"{name} is closed", desk, get(f"https://{name}.example", "--insecure"), "=403")
+    refused(
+        "no Ingress may cost a host its TLS options", server, f"{CREATE} late --rule 'strict.example/a=web:80'", "TLS"
+    )
     stranger = get("https://strict.example", "--insecure") + " || true"
     require("a denial costs its host no client certificates", "=000" in desk.shell(stranger))
     server.shell("muster kubectl delete ingress/tool ingress/works ingress/mixed ingress/strict ingressroute/lost")
     refused("a list without effect is refused", server, f"{LISTED}=10.0.0.0/8", "has no effect")
     server.shell(f"{LISTED}=0.0.0.0/0,::/0")
+    server.shell(f"{SNIPPET}='more_set_headers \"X-Frame-Options: DENY\";'")
+    refused("so is a snippet that keeps somebody out", server, f"{SNIPPET}='deny all;'", "has no effect")
     refused("also in place of one that admits everybody", server, NARROWED, "has no effect")
 
 
@@ -110,33 +118,19 @@ def check_privacy(server: Machine) -> None:
         require(f"nor does the pod's own port have {path}", "=404" in answer)
 
 
-def check_holes(server: Machine) -> None:
-    """Plain Traefik serves each of these without its protection. `ingress.ranks=on` closes them."""
+def check_default_backend(server: Machine) -> None:
+    """Plain Traefik serves it without its password."""
     password = f"--class nginx {NGINX}/auth-type=basic {NGINX}/auth-secret=users"
-    options = f"{ROUTER}.tls.options=default"
-    server.shell(
-        f"""{CREATE} rest --rule 'rest.example/host*=web:80' --default-backend web:80 {password}
-        {CREATE} any --rule '/hostname=web:80' {options}-strict@kubernetescrd
-        {CREATE} mixed --rule 'mixed.example/*=web:80' {options}-strict@kubernetescrd
-        {CREATE} below --rule '*.later.example/*=web:80'
-        {CREATE} later --rule 'my.later.example/*=web:80' {options}-later@kubernetescrd"""
-    )
-    pages = {"rest": "rest.example", "any": "b.io/hostname", "mixed": "mixed.example", "later": "my.later.example"}
-    for name, page in pages.items():
-        expect(f"{name} is called closed", server, f"muster kubectl describe ingress {name}", "answers with 403")
-        require("and it is", "=403" in desk.shell(get(f"https://{page}", "--insecure")))
-    require("the path beside the default backend has its password", "=401" in desk.shell(get("rest.example/host")))
-    server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES.replace("name: strict", "name: later"))
-    stranger = get("https://my.later.example", "--insecure") + " || true"
-    expect("with its TLSOption, the site ends a stranger's handshake", desk, stranger, "=000")
-    server.shell("muster kubectl delete ingress any mixed below later")
+    server.shell(f"{CREATE} rest --rule 'rest.example/host*=web:80' --default-backend web:80 {password}")
+    expect("a default backend without its password is named", server, "muster status", "default/rest gets a denial")
+    expect("and closed", desk, get("https://rest.example", "--insecure"), "=403")
+    expect("the path beside it has its password", desk, get("rest.example/host"), "=401")
 
 
 def check_own_settings(cluster: Cluster, server: Machine) -> None:
-    loose = "traefik.providers.kubernetesingress.strictprefixmatching=false"
     server.shell(f"{CREATE} open --rule 'rest.example/*=web:80'")
     server.shell("""muster kubectl patch ingress rest -p '{"spec": {"defaultBackend": null}}'""")
-    cluster.type(server, f"muster set traefik.api.dashboard=true traefik.log.format=json {loose}")
+    cluster.type(server, "muster set traefik.api.dashboard=true traefik.log.format=json")
     expect("the operator can turn the API on", desk, get("spy.example/api/version"), "=200")
     expect("the guard of /host leaves /hostname to the application", desk, get("rest.example/hostname"), "URL was not")
     server.shell(f"{CREATE} rank --rule 'rank.example/*=web:80' {ROUTER}.priority=high")
@@ -155,6 +149,5 @@ def test_ingress_reasons(cluster: Cluster) -> None:
     check_words(server)
     check_privacy(server)
     check_reports(server)
-    cluster.type(server, "muster set ingress.ranks=on")
-    check_holes(server)
+    check_default_backend(server)
     check_own_settings(cluster, server)

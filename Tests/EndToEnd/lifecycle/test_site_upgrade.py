@@ -18,6 +18,8 @@ from support.nodes import METRICS
 from support.packages import last_release_package
 
 ROLLOUT = "muster kubectl -n kube-system rollout status daemonset muster-ingress --timeout 4m"
+MIDDLEWARES = "--annotation traefik.ingress.kubernetes.io/router.middlewares"
+OTHER_FAULTS = "echo faults: $(muster health 2>&1 | grep 'FAIL' | grep --invert-match --count default/vault)"
 # Each page, with the status that a stranger gets.
 PAGES = {
     "https://shop.example.org": "200",
@@ -25,9 +27,11 @@ PAGES = {
     "https://blog.example.org/admin": "401",
     "http://shop.example.org": "301",
     "https://shop.example.org/docs": "503",
-    # A new cluster answers these differently. They need a strict prefix, a rank, and a denial in the class nginx.
-    "https://shop.example.org/docsify": "404",
+}
+# Only the ranks of the last release answer these so. They need a copy, or a denial in the class nginx.
+RANKED_PAGES = {
     "https://shop.example.org/a": "503",
+    "https://shop.example.org/staff": "403",
     "https://blog.example.org/vault": "403",
 }
 CURL = f"curl --silent --show-error --max-time 5 --cacert {ROOT_FILE} --capath /nowhere --connect-to ::{ADDRESS}:"
@@ -41,11 +45,11 @@ def look(page: str) -> tuple[str, str]:
     return re.findall(r"=(\d{3}) ", output)[0], serial[1] if serial else output
 
 
-def watch(end: threading.Event, installing: threading.Event) -> Counter[tuple[str, str, str]]:
+def watch(pages: dict[str, str], end: threading.Event, installing: threading.Event) -> Counter[tuple[str, str, str]]:
     """Counts what visitors get. An agent that stops hands its address over, which resets an open connection."""
     seen: Counter[tuple[str, str, str]] = Counter()
     while not end.wait(0.3):
-        for page in PAGES:
+        for page in pages:
             answer = look(page)
             if installing.is_set() and "reset by peer" in answer[1]:
                 print(f"{page} is asked again, since its connection was reset while an agent restarted")
@@ -63,7 +67,7 @@ def expect_version(cluster: Cluster, version: str) -> None:
         expect(f"the agent of {machine.name} runs {version}", machine, METRICS, f'version="{version}"')
 
 
-def create_sites(server: Machine) -> None:
+def create_sites(server: Machine, pages: dict[str, str]) -> None:
     users = "ann:" + run("openssl", "passwd", "-apr1", "-stdin", stdin="sesame")
     server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users)
     password = f"{NGINX}/auth-type=basic {NGINX}/auth-secret"
@@ -72,13 +76,14 @@ def create_sites(server: Machine) -> None:
         {CREATE} blog --class nginx --rule 'blog.example.org/*=web:80,tls=blog-tls'
         {CREATE} admin --class nginx --rule 'blog.example.org/admin*=web:80' {password}=users
         {CREATE} vault --class nginx --rule 'blog.example.org/vault*=web:80' {password}=gone
+        {CREATE} staff --rule 'shop.example.org/staff=web:80' {MIDDLEWARES}=deny@file
         muster kubectl create service clusterip idle --tcp 80
         {CREATE} idle --rule 'shop.example.org/a=idle:80' --rule 'shop.example.org/docs*=idle:80'
         muster set acme.email=me@example.org"""
     )
 
     def are_served() -> bool:
-        if (found := {page: look(page)[0] for page in PAGES}) != PAGES:
+        if (found := {page: look(page)[0] for page in pages}) != pages:
             raise LabError(f"they answer: {found}")
         return True
 
@@ -93,10 +98,12 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
         installing.set()
         machine.shell(f"{FIND_LIBRARIES}; apt install --yes /shared/muster.deb")
         installing.clear()
-        machine.shell("muster health --wait --timeout 3m")
+        machine.shell("muster status --wait-ready --timeout 3m")
+        expect("only the site without its Secret fails health", machine, OTHER_FAULTS, "faults: 0")
     expect_version(cluster, version_of(package))
-    expect("the cluster keeps its ranks", first, "muster get ingress.ranks", "on")
-    expect("and Traefik its strict prefixes", first, DAEMON_SET, "strictprefixmatching=true")
+    expect("Traefik has today's arguments", first, DAEMON_SET, "labelselector")
+    expect("the redirect is an annotation", first, "muster kubectl describe ingress shop", "muster/redirect: true")
+    expect("and the inferred one is gone", first, "muster kubectl -n kube-system get ingress muster-redirect", code=1)
     first.shell(ROLLOUT)
     first.shell(f"{CREATE} office --class nginx --rule 'office.example/*=web:80' {NGINX}/allowlist-source-range=none")
     for server in cluster.servers:
@@ -104,7 +111,9 @@ def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> Non
 
 
 @pytest.mark.usefixtures("lab")
-def test_site_upgrade(package: Path) -> None:
+@pytest.mark.parametrize("ranks", ["on", "off"])
+def test_site_upgrade(package: Path, ranks: str) -> None:
+    pages = PAGES | (RANKED_PAGES if ranks == "on" else {})
     old = last_release_package()
     assert version_of(old) != version_of(package), f"both packages have version {version_of(old)}"
     cluster = Cluster(lambda _: None, Shape(servers=("n1", "n2")))
@@ -114,15 +123,20 @@ def test_site_upgrade(package: Path) -> None:
     cluster.wait_until_whole(cluster.machines[0])
     expect_version(cluster, version_of(old))
     with authority(cluster, lifetime=90 * 86400), ThreadPoolExecutor() as pool:
-        create_sites(cluster.machines[0])
-        before = {(page, *look(page)) for page in PAGES}
-        require(f"the last release answers as expected: {before}", {each[:2] for each in before} == set(PAGES.items()))
+        cluster.machines[0].shell(f"muster set ingress.ranks={ranks}")
+        create_sites(cluster.machines[0], pages)
+        before = {(page, *look(page)) for page in pages}
+        require(f"the last release answers as expected: {before}", {each[:2] for each in before} == set(pages.items()))
         end = threading.Event()
         installing = threading.Event()
-        visitors = pool.submit(watch, end, installing)
+        visitors = pool.submit(watch, pages, end, installing)
         try:
             upgrade(cluster, package, installing)
         finally:
             end.set()
         seen = visitors.result()
+        for page, status in RANKED_PAGES.items():
+            expect(
+                f"{page} answers so in any cluster", desk, f"{CURL} --write-out '=%{{http_code}}' {page}", f"={status}"
+            )
     require(f"all {seen.total()} requests get the same answer and certificate: {dict(seen)}", set(seen) == before)

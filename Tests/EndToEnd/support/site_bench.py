@@ -1,6 +1,6 @@
-"""What the trials of generated sites share: the API server, the applications, and a stranger's requests.
+"""What the trial of generated sites needs: the API server, the applications, and visitors' requests.
 
-A trial runs where it reaches the cluster, and serves as the applications. The cluster has Traefik's definitions.
+The trial runs where it reaches the cluster, and serves as the applications. The cluster has Traefik's definitions.
 """
 
 import argparse
@@ -27,6 +27,11 @@ NGINX = "nginx.ingress.kubernetes.io/"
 ROUTER = "traefik.ingress.kubernetes.io/router."
 INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
 MOST_SITES = 6
+# The sites without a host have numbers of their own, since they also answer for other seeds.
+APPLICATIONS = 2 * MOST_SITES
+# Traefik adds a canary to all paths with the same Service and port. So each of the seeds that are tried at once has its
+# own port.
+SERVICE_PORTS = range(80, 90)
 FIRST_PORT = 9100
 # Of the Traefik without muster's routes. The listeners of a Gateway name the same ports in both.
 PLAIN_PORTS = (8000, 8443)
@@ -45,6 +50,7 @@ class Request:
     host: str
     path: str
     wants_canary: bool = False
+    has_password: bool = False
 
 
 @dataclass(frozen=True)
@@ -74,9 +80,10 @@ class API:
 
     def __init__(self, config: dict[str, Any], folder: Path) -> None:
         cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
-        self.authority: str = cluster["certificate-authority-data"]
         self.address = urlsplit(cluster["server"]).netloc
-        self.context = ssl.create_default_context(cadata=base64.b64decode(self.authority).decode())
+        self.context = ssl.create_default_context(
+            cadata=base64.b64decode(cluster["certificate-authority-data"]).decode()
+        )
         parts = [base64.b64decode(user[f"client-{part}-data"]) for part in ("certificate", "key")]
         (folder / "client.pem").write_bytes(b"\n".join(parts))
         self.context.load_cert_chain(folder / "client.pem")
@@ -92,7 +99,7 @@ class API:
 
 
 def ask(address: str, ports: tuple[int, int], requests: list[Request]) -> list[Answer]:
-    """Sends requests without a password or a certificate."""
+    """Sends requests over one connection for each host and scheme."""
     links: dict[tuple[bool, str], http.client.HTTPConnection] = {}
     answers = []
     for request in requests:
@@ -103,15 +110,17 @@ def ask(address: str, ports: tuple[int, int], requests: list[Request]) -> list[A
                 links[key].auto_open = 0
                 plain = socket.create_connection((address, ports[request.is_secure]), timeout=30)
                 links[key].sock = UNVERIFIED.wrap_socket(plain, server_hostname=request.host) if key[0] else plain
-            canary = {"X-Canary": "always"} if request.wants_canary else {}
-            links[key].request("GET", request.path, headers={"Host": request.host} | canary)
+            headers = {"Host": request.host} | ({"X-Canary": "always"} if request.wants_canary else {})
+            if request.has_password:
+                headers["Authorization"] = "Basic " + base64.b64encode(b"ann:sesame").decode()
+            links[key].request("GET", request.path, headers=headers)
             response = links[key].getresponse()
             response.read()
         except (OSError, http.client.HTTPException):
             links.pop(key).close()
             answers.append(Answer(0))
             continue
-        site = re.search(r"site(\d)", response.getheader("X-Site") or response.getheader("WWW-Authenticate") or "")
+        site = re.search(r"site(\d+)", response.getheader("X-Site") or response.getheader("WWW-Authenticate") or "")
         answers.append(Answer(response.status, int(site[1]) if site else None))
     for link in links.values():
         link.close()
@@ -129,23 +138,22 @@ def wait_until(what: str, holds: Callable[[], object]) -> None:
 def create_fixtures(api: API, address: str) -> None:
     """Makes the applications, their Services, and what the protections name."""
     users = base64.b64encode(b"ann:{SHA}" + base64.b64encode(hashlib.sha1(b"sesame").digest())).decode()
-    for name, data in {"auth": {"auth": users}, "clients": {"ca.crt": api.authority}}.items():
-        api.call("POST", "/api/v1/namespaces/default/secrets", {"metadata": {"name": name}, "data": data})
-    middlewares = {f"password{number}": {"secret": "auth", "realm": f"site{number}"} for number in range(MOST_SITES)}
+    api.call("POST", "/api/v1/namespaces/default/secrets", {"metadata": {"name": "auth"}, "data": {"auth": users}})
+    middlewares = {f"password{number}": {"secret": "auth", "realm": f"site{number}"} for number in range(APPLICATIONS)}
     for name, options in (middlewares | {"without-secret": {"secret": "missing"}}).items():
         head = {"apiVersion": "traefik.io/v1alpha1", "kind": "Middleware", "metadata": {"name": name}}
         path = "/apis/traefik.io/v1alpha1/namespaces/default/middlewares"
         api.call("POST", path, head | {"spec": {"basicAuth": options}})
-    for number in range(MOST_SITES):
+    for number in range(APPLICATIONS):
         server = http.server.ThreadingHTTPServer((address, FIRST_PORT + number), Application)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         metadata = {"name": f"site{number}", "labels": {"kubernetes.io/service-name": f"site{number}"}}
-        service = {"clusterIP": "None", "ports": [{"name": "http", "port": 80}]}
+        service = {"clusterIP": "None", "ports": [{"name": f"p{port}", "port": port} for port in SERVICE_PORTS]}
         api.call("POST", "/api/v1/namespaces/default/services", {"metadata": metadata, "spec": service})
         endpoints = {
             "metadata": metadata,
             "addressType": "IPv4",
-            "ports": [{"name": "http", "port": FIRST_PORT + number}],
+            "ports": [{"name": f"p{port}", "port": FIRST_PORT + number} for port in SERVICE_PORTS],
             "endpoints": [{"addresses": [address], "conditions": {"ready": True, "serving": True}}],
         }
         api.call("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", endpoints)

@@ -1,4 +1,4 @@
-"""Tries generated sites on the Traefik of a new cluster, and on one with the arguments of Traefik's own chart."""
+"""Tries generated sites on the Traefik of a cluster, and on one with the arguments of Traefik's own chart."""
 
 import subprocess
 import sys
@@ -12,7 +12,6 @@ from support.site_bench import (
     PLAIN_API,
     PLAIN_PORTS,
     PORTS,
-    ROUTER,
     Answer,
     Request,
     ask,
@@ -20,7 +19,8 @@ from support.site_bench import (
     prepare,
     wait_until,
 )
-from support.sites import CERTIFIED, DENIED, REDIRECTED, Law, Rule, Site, generate, hosts_of, requests_for
+from support.site_laws import DENIED, REDIRECTED, Laws
+from support.sites import Rule, Site, generate, hosts_of, requests_for
 
 GATEWAY_API = "/apis/gateway.networking.k8s.io/v1/namespaces/default"
 COLLECTIONS = {
@@ -36,8 +36,8 @@ entrypoints.web.address=127.0.0.1:{PLAIN_PORTS[0]} entrypoints.web.asdefault=tru
 entrypoints.websecure.address=127.0.0.1:{PLAIN_PORTS[1]} entrypoints.websecure.asdefault=true
 entrypoints.websecure.http.tls=true entrypoints.traefik.address=127.0.0.1:{PLAIN_API} api.insecure=true
 providers.kubernetesingress.allowemptyservices=true providers.kubernetescrd.allowemptyservices=true
-providers.kubernetesingress.labelselector=generated
-providers.kubernetesingressnginx.controllerclass=traefik.io/ingress-nginx
+providers.kubernetesingress.labelselector=generated providers.kubernetescrd.labelselector=!muster/purpose
+providers.kubernetesingressnginx.controllerclass=none
 providers.kubernetesingressnginx.httpentrypoint=web providers.kubernetesingressnginx.httpsentrypoint=websecure
 providers.kubernetesgateway.statusaddress.service.namespace=kube-system
 providers.kubernetesgateway.statusaddress.service.name=muster-ingress
@@ -46,9 +46,7 @@ providers.providersthrottleduration=500ms global.checknewversion=false log.level
 
 
 def create_gateway(api: API) -> None:
-    """Its listeners are named like the entry points. It has the certificate that muster has got."""
-    secret = api.call("GET", "/api/v1/namespaces/kube-system/secrets/wildcard")
-    api.call("POST", "/api/v1/namespaces/default/secrets", {"metadata": {"name": "gate"}, "data": secret["data"]})
+    """Its listeners are named like the entry points. The cluster has its Secret."""
     tls = {"mode": "Terminate", "certificateRefs": [{"group": "", "kind": "Secret", "name": "gate"}]}
     listeners = [
         {"name": "web", "protocol": "HTTP", "port": PLAIN_PORTS[0]},
@@ -69,26 +67,28 @@ def install(api: API, name: str, sites: list[Site], address: str) -> None:
     for path in COLLECTIONS.values():
         api.call("DELETE", path + "?labelSelector=generated")
     create(api, sites)
-    protected = {f"default/{site.name}" for site in sites if ROUTER + "middlewares" in site.annotations}
-
-    def guarded() -> set[str]:
-        own = api.call("GET", INGRESSES.replace("default", "kube-system"))["items"]
-        return {each["metadata"].get("annotations", {}).get("muster/guards") for each in own} - {None}
-
-    wait_until("muster's denials", lambda: guarded() == protected)
-    # Each provider reads the changes in their order, so it has all sites once it has its mark.
-    hosts = {kind: f"{name}-{kind.lower()}.{CERTIFIED}" for kind in ("traefik", "nginx", "IngressRoute", "HTTPRoute")}
-    create(api, [Site(host, 1, kind, (Rule(host, "/"),)) for kind, host in hosts.items()])
-    # muster redirects a host only after its own Traefik has listed that.
+    # muster and each provider read the changes in their order, so each has all sites once it has its mark.
+    kinds = ("nginx", "IngressRoute", "HTTPRoute", "traefik")
+    # A long host keeps the rules without one from a mark.
+    hosts = {kind: f"{name}-{kind.lower()}.{'mark' * 12}.{'mark' * 12}.example" for kind in kinds}
+    asking = {"traefik": {"muster/redirect": "true"}}
+    create(
+        api,
+        [
+            Site(f"{name}-{kind.lower()}", 1, kind, (Rule(host, "/"),), asking.get(kind, {}))
+            for kind, host in hosts.items()
+        ],
+    )
     marks = [Request(False, host, "/") for host in hosts.values()]
-    wait_until("muster's redirects", lambda: ask(address, PORTS, marks) == [REDIRECTED] * len(marks))
+    expected = [Answer(200, 1)] * 3 + [REDIRECTED]
+    wait_until("muster's Traefik", lambda: ask(address, PORTS, marks) == expected)
     wait_until("plain Traefik", lambda: all(host in str(plain_routers()) for host in hosts.values()))
 
 
 def violations(seed: int, sites: dict[int, list[Site]], address: str, seen: Counter[str]) -> list[str]:
     """Counts in `seen` how the answers differ."""
     routers = read_routers(plain_routers())
-    laws = {host: Law(host, [site for each in sites.values() for site in each], routers) for host in hosts_of(seed)}
+    laws = {host: Laws(host, [site for each in sites.values() for site in each], routers) for host in hosts_of(seed)}
     requests = requests_for(seed, sites[seed])
     found = []
     for request, plain, answer in zip(
@@ -102,7 +102,7 @@ def violations(seed: int, sites: dict[int, list[Site]], address: str, seen: Coun
 
 
 def try_seeds(api: API, seeds: list[int], address: str, seen: Counter[str]) -> list[int]:
-    """Returns the seeds whose violations last. muster's redirects arrive one after another."""
+    """Returns the seeds whose violations last. muster closes some paths only on Traefik's word."""
     sites = {seed: generate(seed) for seed in seeds}
     install(api, f"mark{seeds[0]}", [site for each in sites.values() for site in each], address)
     end = time.monotonic() + SETTLING
@@ -113,7 +113,7 @@ def try_seeds(api: API, seeds: list[int], address: str, seen: Counter[str]) -> l
         seen += counts
         if found:
             failed.append(seed)
-            print(f"seed {seed}: {len(found)} violations", *found[:4], *sites[seed], sep="\n  ", flush=True)
+            print(f"seed {seed}: {len(found)} violations", *found[:6], *sites[seed], sep="\n  ", flush=True)
     return failed
 
 

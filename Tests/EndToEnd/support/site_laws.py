@@ -1,0 +1,182 @@
+"""The laws for the answers of the ingress. They read Kubernetes's specification, and know none of muster's routes.
+
+1. A request that the specification gives to a protected path reaches no application without that protection.
+2. A request that plain Traefik gives to an IngressRoute or an HTTPRoute stays there, unless the first law takes it.
+3. Any other request that plain Traefik serves is served by the same site, or by the one that the specification names.
+4. Plain HTTP is redirected exactly for the paths of an Ingress that asks for it.
+"""
+
+import re
+from dataclasses import dataclass, replace
+
+from support.routers import Router
+from support.site_bench import NGINX, ROUTER, Answer, Request
+from support.sites import Rule, Site
+
+DENIED = Answer(403)
+NOT_FOUND = Answer(404)
+REDIRECTED = Answer(301)
+
+
+@dataclass(frozen=True)
+class Claim:
+    """One rule of a site that matches a request, as the specification says or as Traefik may read it."""
+
+    site: Site
+    rule: Rule
+    is_specified: bool
+    # The specification gives no order for a pattern, or for a priority.
+    is_ordered: bool
+
+    @property
+    def rank(self) -> tuple[int, int, bool]:
+        """A host comes before a wildcard, then the longest path, and then the exact one."""
+        host = 0 if not self.rule.host else 1 if self.rule.host.startswith("*") else 2
+        return host, len(self.rule.path.partition("(")[0].rstrip("/")), self.rule.kind == "Exact"
+
+
+def best(claims: list[Claim]) -> list[Claim]:
+    top = max((claim.rank for claim in claims), default=None)
+    return [claim for claim in claims if claim.rank == top]
+
+
+class Laws:
+    """For the requests of one host."""
+
+    def __init__(self, host: str, sites: list[Site], routers: list[Router]) -> None:
+        """Takes all sites that exist, and the routes that plain Traefik has made of them."""
+        names = ("", host, "*." + host.partition(".")[2])
+        self.routers = [router for router in routers if router.is_enabled and router.may_match(host)]
+        self.rules = [
+            (site, rule)
+            for site in sites
+            for rule in site.rules
+            if rule.host in names or rule.host and site.annotations.get(NGINX + "server-alias") == host
+        ]
+        self.names = names
+        self.sites = {site.number: site for site, _ in self.rules}
+        # As in ingress-nginx, one such Ingress turns all prefixes of its host into patterns.
+        self.pattern_hosts = {rule.host for site, rule in self.rules if NGINX + "use-regex" in site.annotations}
+
+    def claim(self, site: Site, rule: Rule, path: str) -> Claim | None:
+        is_pattern = ROUTER + "pathmatcher" in site.annotations
+        is_pattern |= site.kind == "nginx" and rule.host in self.pattern_hosts and rule.kind != "Exact"
+        if rule.kind == "Exact":
+            is_specified = matches = path == rule.path
+        elif is_pattern:
+            is_specified = matches = re.match(rule.path, path) is not None
+        else:
+            is_specified = (path + "/").startswith(rule.path.rstrip("/") + "/")
+            matches = is_specified or site.kind != "nginx" and path.startswith(rule.path)
+        is_ordered = not is_pattern and not site.annotations.get(ROUTER + "priority", "").isdigit()
+        return Claim(site, rule, is_specified and rule.host in self.names, is_ordered) if matches else None
+
+    def violation(self, request: Request, plain: Answer, answer: Answer) -> str | None:
+        matching = [claim for site, rule in self.rules if (claim := self.claim(site, rule, request.path))]
+        claims = [claim for claim in matching if claim.site.takes(request)]
+        ingresses = [claim for claim in claims if claim.site.is_ingress and not claim.site.is_canary]
+        # An open Ingress without a route claims nothing, but a protected one does.
+        owners = best([each for each in ingresses if each.is_specified and (each.site.works or each.site.is_protected)])
+        served = self.sites.get(answer.site) if answer.site is not None else None
+        before = self.sites.get(plain.site) if plain.site is not None else None
+        if answer == REDIRECTED:
+            return self.unasked_redirect(request, matching, owners, before)
+        is_own = any(claim.site == served and claim.is_specified for claim in claims)
+        if served and served.redirects and is_own and not request.is_secure:
+            return f"site {served.number} asks for a redirect, and answers"
+        if before and not before.is_ingress and not self.must_yield(before, claims, owners):
+            # A dropped route may have stood above it.
+            is_lost = any(each.site.is_broken and (answer == DENIED or each.site == served) for each in ingresses)
+            is_kept = answer == plain or is_lost or self.is_tied(request)
+            return None if is_kept else f"plain Traefik gives {plain} by another kind, and muster's {answer}"
+        # The specification knows no alias.
+        if answer == plain and any(claim.rule.host not in self.names for claim in claims):
+            return None
+        # It matches the host first. So a rule for any host has no claim to what a host's own rule gets.
+        if answer == plain and owners and not owners[0].rule.host:
+            if any(claim.site == before and claim.rule.host for claim in ingresses):
+                return None
+        # Traefik's prefix `/api/` does not match `/api`. That needs no cure while nothing answers there.
+        if answer == plain == NOT_FOUND:
+            return None
+        if any(owner.site.is_protected for owner in owners):
+            # An IngressRoute with a longer path may get its requests back from an alias's long rule.
+            if any(not each.site.is_ingress and each.site == served and each.rank > owners[0].rank for each in claims):
+                return None
+            return self.hole(request, answer, ingresses, owners)
+        if not before or self.is_tied(request) and answer != DENIED:
+            return None
+        return self.harm(plain, answer, ingresses, owners)
+
+    def is_tied(self, request: Request) -> bool:
+        """Traefik orders the routes of one priority by chance."""
+        priorities = [router.priority for router in self.routers if router.takes(request)]
+        return priorities.count(max(priorities, default=0)) > 1
+
+    @staticmethod
+    def must_yield(other: Site, claims: list[Claim], owners: list[Claim]) -> bool:
+        """An open IngressRoute counts as a path of its host."""
+        own = [claim for claim in claims if claim.site == other]
+        return (
+            other.kind == "IngressRoute"
+            and not other.is_protected
+            and any(
+                owner.site.is_protected and claim.rule.host == owner.rule.host != "" and claim.rank < owner.rank
+                for owner in owners
+                for claim in own
+            )
+            and all(claim.rank < owners[0].rank and claim.rule.host == owners[0].rule.host for claim in own)
+        )
+
+    def answers_for(self, answer: Answer, claims: list[Claim]) -> bool:
+        """A canary answers for the Ingress that has its rules."""
+        site = self.sites.get(answer.site) if answer.site is not None else None
+        return site is not None and any(
+            claim.site == site or site.is_canary and claim.rule in site.rules for claim in claims
+        )
+
+    def hole(self, request: Request, answer: Answer, ingresses: list[Claim], owners: list[Claim]) -> str | None:
+        has_priority = [claim for claim in ingresses if claim.site.annotations.get(ROUTER + "priority", "").isdigit()]
+        # Between equal paths, a chosen priority decides.
+        excused = owners if any(owner in has_priority for owner in owners) else []
+        if answer.status == 200 and not request.has_password and not self.answers_for(answer, excused):
+            return f"a stranger gets {answer} at a path that site {owners[0].site.number} protects"
+        if request.has_password and not has_priority and all(owner.site.works for owner in owners):
+            if answer.status != 200 or not self.answers_for(answer, owners):
+                return f"the password of site {owners[0].site.number} gets {answer}"
+        return None
+
+    def harm(self, plain: Answer, answer: Answer, ingresses: list[Claim], owners: list[Claim]) -> str | None:
+        # The order within one host is specified. A rule for other hosts may keep what plain Traefik gives it.
+        def is_decided(claim: Claim) -> bool:
+            return (
+                claim.is_specified
+                and claim.is_ordered
+                and claim not in owners
+                and all(owner.is_ordered and owner.rule.host == claim.rule.host for owner in owners)
+            )
+
+        winners = [claim for claim in ingresses if self.answers_for(plain, [claim])]
+        is_misrouted = bool(owners and winners) and all(map(is_decided, winners))
+        if answer.status == 200 and self.answers_for(answer, owners) or answer == plain and not is_misrouted:
+            return None
+        if answer == DENIED and any(claim.site.is_broken and not is_decided(claim) for claim in ingresses):
+            return None
+        return f"plain Traefik gives {plain}, and muster's gives {answer}"
+
+    def unasked_redirect(
+        self, request: Request, matching: list[Claim], owners: list[Claim], before: Site | None
+    ) -> str | None:
+        """An Ingress that has no route for plain HTTP redirects what no better rule of its host takes."""
+        for claim in matching:
+            if claim.site.redirects and not request.is_secure:
+                is_shadowed = before and any(
+                    owner.rule.host == claim.rule.host and owner.rank >= claim.rank and owner.is_ordered
+                    for owner in owners
+                )
+                is_only_secure = not claim.site.takes(request) and claim.site.takes(replace(request, is_secure=True))
+                if claim in owners or claim.site == before or claim.site.is_broken or self.is_tied(request):
+                    return None
+                if is_only_secure and not (is_shadowed and claim.is_ordered and claim.is_specified):
+                    return None
+        return "it is redirected, and its path has not asked for that"
