@@ -21,7 +21,7 @@ package enum Pin: String, CaseIterable, Sendable {
     case .helm: ["4.3.1", "4.2.0"]
     case .restic: ["0.19.1", "0.18.1"]
     case .lego: ["4.35.2"]
-    case .traefik: ["3.7.20", "3.7.1"]
+    case .traefik: ["3.7.20"]
     // Version 0.9 needs Kubernetes 1.34, and muster runs older releases, too.
     case .metricsServer: ["0.8.1"]
     }

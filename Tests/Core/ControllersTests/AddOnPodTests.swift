@@ -64,18 +64,15 @@ extension ControllerCase {
     #expect(bench.leftovers == [] && bench.alerts == [])
   }
 
-  @Test(
-    "The ingress keeps its earlier image if only that one is imported",
-    arguments: [([], "3.7.20"), (["3.7.1"], "3.7.1"), (["3.7.1", "3.7.20"], "3.7.20")]
-      as [([String], String)])
-  func ingressImage(imported: [String], expected: String) async throws {
+  @Test("The ingress gets the pinned image, also if only an earlier one is imported")
+  func ingressImage() async throws {
     let bench = try ControllerBench(.ingress)
     let image = "docker.io/library/traefik:v"
-    for version in imported { bench.host.state.settings["image.\(image)\(version)"] = "archive" }
+    bench.host.state.settings["image.\(image)3.7.1"] = "archive"
     bench.start()
     try await bench.settle()
     let pod = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
-    #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + expected])
+    #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + "3.7.20"])
   }
 
   @Test("A DaemonSet of release 0.4.0 gets today's fields, and keeps an operator's own folder")

@@ -122,13 +122,8 @@ package struct TraefikPod {
     return flags.map { "--\($0)=\($1)" }.sorted()
   }
 
-  /// An earlier image stays in a cluster that has imported only that one, since its nodes may reach
-  /// no registry.
   private var image: String {
-    let pin = Pin.traefik
-    if let chosen = pin.chosen(in: cluster.setup) { return pin.image(chosen) }
-    let known = pin.versions.map(pin.image)
-    return known.first { cluster.setup[SettingKey.image + $0] != nil } ?? known[0]
+    Pin.traefik.image(Pin.traefik.chosen(in: cluster.setup) ?? Pin.traefik.versions[0])
   }
 
   /// Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
