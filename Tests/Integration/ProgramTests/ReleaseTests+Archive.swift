@@ -29,7 +29,8 @@ extension Program.ReleaseTests {
     try FileManager.default.createSymbolicLink(
       atPath: standIns + "/kubectl", withDestinationPath: "/bin/false")
     let path = node.data + "/components/state.json"
-    try String(contentsOfFile: path, encoding: .utf8).replacing("/run/kubernetes", with: standIns)
+    try String(contentsOfFile: path, encoding: .utf8)
+      .replacing(/\/run\/kubernetes|\/tmp\/muster-recorded\/n1\/programs\/[^"]+/, with: standIns)
       .write(toFile: path, atomically: false, encoding: .utf8)
   }
 

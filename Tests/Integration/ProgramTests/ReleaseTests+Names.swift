@@ -22,12 +22,11 @@ extension Program.ReleaseTests {
     #expect(unsaid == [], "scripts rely on these. Keep them, or name them in the changelog")
   }
 
-  /// Returns how the changelog writes a name, like `muster stop --no-move`, or `quorumHeld`.
+  /// Returns how the changelog writes a name, like `muster stop --no-move`, or `.quorumHeld`.
   private static func spelling(of line: Substring) -> String {
     let words = line.split(separator: " ")
     return switch words[0] {
     case "command", "flag", "option", "value": words.dropFirst().joined(separator: " ")
-    case "json": String(words[2].split(separator: ".").last ?? "")
     default: String(words.last ?? "")
     }
   }

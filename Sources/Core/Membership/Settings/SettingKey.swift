@@ -81,7 +81,7 @@ package enum SettingKey {
       return "\(key) needs no rollout; set it with a command of its own"
     }
     if SettingTable.removed[key] != nil {
-      return "\(key) is no setting any more: muster always does that. Leave it out"
+      return "\(key) is no setting any more, so leave it out. See the manual's Changelog.md"
     }
     guard let syntax = SettingTable.definition(of: key)?.syntax else {
       return "there is no setting \(quoted(key)); did you mean \(escapedForDisplay(similar(key)))?"

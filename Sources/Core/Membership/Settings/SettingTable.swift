@@ -49,10 +49,6 @@ package struct SettingTable: Sendable {
     help: "whether an Ingress is refused if its protection would have no effect",
     page: "Tasks/Ingress.md"
   )
-  package let ingressRanks = SettingRow(
-    "ingress.ranks", .onOff, default: "off",
-    help: "whether muster puts Ingresses into Kubernetes's order, in place of Traefik's",
-    page: "Reference/IngressRanks.md")
   package let metricsServer = SettingRow(
     "metrics-server", .onOff, default: "off",
     help: "whether kubectl top and autoscalers get figures", page: "Tasks/Charts.md")
@@ -213,7 +209,8 @@ extension SettingTable {
   /// The switches that old logs have, and that muster no longer has. Each names the components that
   /// get it, since a node of the last release still follows it during an upgrade.
   package static let removed: [String: [Component]] = [
-    "dns.skip-wildcards": [.kubelet], "limit-pods": [.kubelet], "save-memory": [.apiserver],
+    "dns.skip-wildcards": [.kubelet], "ingress.ranks": [], "limit-pods": [.kubelet],
+    "save-memory": [.apiserver],
   ]
 
   /// The rows of the `Policy`. They need no rollout.
