@@ -159,6 +159,7 @@ private struct Arrangement {
     arguments: [
       ("Host(`a.io`) && PathPrefix(`/`)", true, true),
       ("Host(`a.io`) && PathPrefix(`/`)", false, false),
+      ("Host(`*.io`) && PathPrefix(`/`)", false, false),
       ("Host(`a.io`) && Method(`DELETE`)", false, true),
       ("Host(`b.io`) && PathPrefix(`/`)", true, false), ("Host(`a.io`)", true, false),
     ])

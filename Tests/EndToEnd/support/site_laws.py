@@ -104,7 +104,8 @@ class Laws:
             if any(not each.site.is_ingress and each.site == served and each.rank > owners[0].rank for each in claims):
                 return None
             return self.hole(request, answer, ingresses, owners)
-        if not before or self.is_tied(request) and answer != DENIED:
+        is_tied = self.is_tied(request) or self.is_tied(replace(request, wants_canary=False))
+        if not before or is_tied and answer != DENIED:
             return None
         return self.harm(plain, answer, ingresses, owners)
 
@@ -115,17 +116,13 @@ class Laws:
 
     @staticmethod
     def must_yield(other: Site, claims: list[Claim], owners: list[Claim]) -> bool:
-        """An open IngressRoute counts as a path of its host."""
+        """An open IngressRoute with a host counts like an Ingress, if it is less specific."""
         own = [claim for claim in claims if claim.site == other]
         return (
             other.kind == "IngressRoute"
             and not other.is_protected
-            and any(
-                owner.site.is_protected and claim.rule.host == owner.rule.host != "" and claim.rank < owner.rank
-                for owner in owners
-                for claim in own
-            )
-            and all(claim.rank < owners[0].rank and claim.rule.host == owners[0].rule.host for claim in own)
+            and any(owner.site.is_protected for owner in owners)
+            and all(claim.rule.host and claim.rule.kind != "Exact" and claim.rank < owners[0].rank for claim in own)
         )
 
     def answers_for(self, answer: Answer, claims: list[Claim]) -> bool:

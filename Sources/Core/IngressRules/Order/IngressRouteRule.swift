@@ -66,13 +66,15 @@ struct IngressRouteRule {
     mayMatch(host: path.host) && !entryPoints.isDisjoint(with: path.reach)
   }
 
-  /// Returns whether it is open, and less specific than a protected path of its host.
+  /// Returns whether it is open, and less specific than a protected path: by a shorter prefix on
+  /// the same host, or by a wildcard.
   func yields(to path: IngressPath) -> Bool {
-    guard let openPrefix, path.role == .protected || path.role == .exposed, hosts == [path.host]
+    guard let openPrefix, path.role == .protected || path.role == .exposed,
+      HostName.covers(hosts, path.host)
     else { return false }
     let shape = PathShape(openPrefix, .prefix)
     return mayOverlap(path) && shape.mayOverlap(path.shape)
-      && shape.rank.lexicographicallyPrecedes(path.shape.rank)
+      && (hosts != [path.host] || shape.rank.lexicographicallyPrecedes(path.shape.rank))
   }
 
   /// Returns a copy that matches only the requests of an addition, and has its priority.
