@@ -12,22 +12,38 @@ struct DefaultsKeeper: Keeper {
   let log: any ClusterLog
   let isLeading: @Sendable () async -> Bool
   let begin: @Sendable (RolloutPlan) async throws -> Void
+  /// The changes that the last pass has found.
+  var changes: [Setting] = []
 
   var signals: [VersionSignal] { [log.applied] }
 
-  func pass(_ pass: inout KeeperPass) async throws {
+  mutating func pass(_ pass: inout KeeperPass) async throws {
     let cluster = await log.cluster()
-    let changes = cluster.setup.missingDefaults
+    changes = cluster.setup.missingDefaults.map { Self.fitting($0, to: cluster) }
     guard !changes.isEmpty, cluster.isUpgraded(to: release) else { return }
     pass.again(after: .seconds(10))
     guard cluster.setup.openRollout == nil, await isLeading() else { return }
-    guard let reason = cluster.setup.abortReason(ofChangeTo: changes.map(\.key)) else {
-      return try await begin(RolloutPlan(changing: changes))
+    if let reason = cluster.setup.abortReason(ofChangeTo: changes.map(\.key)) {
+      pass.report(alert(about: reason, on: pass.node))
+    } else {
+      try await begin(RolloutPlan(changing: changes))
     }
+  }
+
+  /// The command needs `--force` for NetworkPolicies that exist, and for a worker that is away.
+  func alert(about reason: String, on node: String) -> Alert {
     let words = changes.map { "\($0.key)=\($0.summary)" }.joined(separator: " ")
-    pass.report(
-      Alert(
-        condition, text: "the cluster lacks the defaults of muster \(release): \(reason)",
-        fix: "mend that cause, or choose other values, and run: muster set \(words)"))
+    return Alert(
+      condition, text: "the cluster lacks the defaults of muster \(release): \(reason)",
+      fix: "mend that cause, or choose other values, and run: muster set --force \(words)")
+  }
+
+  /// An API server that its operator runs would lack the key with which the others encrypt Secrets.
+  private static func fitting(_ change: Setting, to cluster: Cluster) -> Setting {
+    let hasForeignServer = cluster.controlPlane.contains {
+      $0.record.hasKubernetes && !$0.runs(.apiserver)
+    }
+    return change.key == SettingKey.hardening && hasForeignServer
+      ? Setting(change.key, "off") : change
   }
 }

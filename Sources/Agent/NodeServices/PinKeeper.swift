@@ -36,9 +36,10 @@ struct PinKeeper: Keeper {
       cluster.isUpgraded(to: release)
     else { return }
     pass.again(after: .seconds(60))
-    // The settings come first.
+    // The settings come first, and so does an upgrade of Kubernetes that has stopped halfway.
+    let releases = cluster.nodes.filter(\.isActive).compactMap(\.record.kubernetes)
     guard setup.missingDefaults.isEmpty, setup.openRollout == nil, !setup.continuesWithSecrets,
-      await isInCharge(cluster)
+      releases.allSatisfy({ $0 == current.release }), await isInCharge(cluster)
     else { return }
     let old = try await outdated(setup)
     guard !old.isEmpty else { return try await begin(plan(from: current, to: current)) }

@@ -94,7 +94,7 @@ extension ClusterHarness {
     let (high, low) = ("kubelet.image-gc-high-threshold", "kubelet.image-gc-low-threshold")
     var harness = try ClusterHarness.beginning(with: [high: "60"])
     #expect(!harness.cluster.setup.missingDefaults.contains { $0.key == low })
-    for own in [high, "kubelet.config"] {
+    for own in [high, "kubelet.config", "kubelet.config-dir"] {
       harness = try ClusterHarness.beginning(with: [:])
       try harness.submit(.setUp(.flagsReported(NodeID(1), [Setting(own, "0a1b")])))
       #expect(!harness.cluster.setup.missingDefaults.contains { [high, low].contains($0.key) })

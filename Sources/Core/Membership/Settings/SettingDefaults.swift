@@ -44,9 +44,10 @@ extension KubernetesSetup {
 
   /// Returns whether an operator has set a flag, or has given a node a file that may set it.
   private func isChosen(_ flag: String) -> Bool {
-    let keys = [flag, SettingKey.flag(flag).map { "\($0.component.rawValue).config" }]
-    return self[flag] != nil
-      || ownFlags.values.contains { $0.value.contains { keys.contains($0.key) } }
+    let component = flag.prefix { $0 != "." }
+    let keys = [flag, "\(component).config", "\(component).config-dir"]
+    let own = ownFlags.values.flatMap(\.value).map(\.key)
+    return keys.contains { self[$0] != nil || own.contains($0) }
   }
 
   /// Returns why the newest rollout was aborted, if it had a change of one of these settings. The

@@ -33,7 +33,8 @@ import Testing
       let setup = await node.log.cluster().setup
       #expect(setup.rollout?.index == index + 1)
       let fix = try #require(bench.board.alerts.first?.fix)
-      let words = try #require(fix.split(separator: "muster set ").last).split(separator: " ")
+      let words = try #require(fix.split(separator: "muster set --force ").last).split(
+        separator: " ")
       #expect(words.map { Setting(typed: String($0)) } == setup.missingDefaults)
     }
   }
