@@ -106,7 +106,7 @@ package struct KubernetesAdministrator: NodeOperation {
     let namespaces = try await namespaces(named: request.namespaces ?? [])
     user.namespaces = namespaces.map(\.fullName)
     let writable = namespaces.filter { user.writableNamespaces.contains($0.fullName) }
-    try await confine(writable)
+    try await confine(writable, in: cluster.setup)
     try await SettingsInstaller(agent).append(
       .userAdded(user), actor: actor, reason: request.reason)
     await anticipate(.create, of: user)
@@ -119,11 +119,12 @@ package struct KubernetesAdministrator: NodeOperation {
       kubeconfig.replace("  context:\n", with: "  context:\n    namespace: \(quoted(first))\n")
     }
     return NewUser(
-      kubeconfig: kubeconfig, warnings: writable.compactMap(\.podSecurityWarning))
+      kubeconfig: kubeconfig,
+      warnings: writable.compactMap { $0.podSecurityWarning(in: cluster.setup) })
   }
 
   /// Turns Pod Security on before a user can write. `TeamController` keeps it on.
-  private func confine(_ namespaces: [Namespace]) async throws {
+  private func confine(_ namespaces: [Namespace], in setup: KubernetesSetup) async throws {
     guard !namespaces.contains(where: { $0.fullName == Namespace.system }) else {
       throw Failure(
         "no user was added: who may write in \(Namespace.system) is as strong as an admin. Take "
@@ -131,7 +132,9 @@ package struct KubernetesAdministrator: NodeOperation {
     }
     for name in namespaces.map(\.fullName) {
       do {
-        try await agent.kubernetes.update(Namespace.self, named: name) { $0 = $0.withPodSecurity }
+        try await agent.kubernetes.update(Namespace.self, named: name) {
+          $0 = $0.withPodSecurity(in: setup)
+        }
       } catch {
         throw Failure("no user was added: \(ChangeFailure(error)). Repeat the command")
       }

@@ -22,13 +22,14 @@ struct TeamController: Controller {
   let name = "teams"
 
   func plan(_ pass: inout ControllerPass) {
-    let users = pass.cluster.setup.users.values.map(\.value)
+    let setup = pass.cluster.setup
+    let users = setup.users.values.map(\.value)
     let names = Set(users.flatMap(\.writableNamespaces)).sorted()
     keepPolicy(for: names, &pass)
     guard !names.isEmpty, let namespaces = pass.list(Namespace.all) else { return }
     for namespace in names.compactMap({ namespaces[$0] }) where !namespace.metadata.isEnding {
       pass.update(namespace, to: "turn Pod Security on in \(namespace.fullName)") {
-        $0 = $0.withPodSecurity
+        $0 = $0.withPodSecurity(in: setup)
       }
     }
   }
@@ -72,18 +73,22 @@ extension Namespace {
   package static let system: String = "kube-system"
   private static let podSecurity = "pod-security.kubernetes.io/enforce"
 
-  /// The namespace with Pod Security's level `baseline`, unless an operator has chosen a level.
-  package var withPodSecurity: Namespace {
-    guard metadata.labels[Self.podSecurity] == nil, fullName != Self.system else { return self }
+  /// Returns the namespace with Pod Security's level `baseline`, unless an operator has chosen a
+  /// level. A configuration for admission may have a stricter one for the whole cluster.
+  package func withPodSecurity(in setup: KubernetesSetup) -> Namespace {
+    guard metadata.labels[Self.podSecurity] == nil, fullName != Self.system,
+      setup["\(Component.apiserver.rawValue).admission-control-config-file"] == nil
+    else { return self }
     var namespace = self
     namespace.metadata.labels[Self.podSecurity] = "baseline"
     return namespace
   }
 
-  /// Says that an operator's own level lets pods out; nil if it does not.
-  package var podSecurityWarning: String? {
-    guard metadata.labels[Self.podSecurity] == "privileged" else { return nil }
-    return "Pod Security in \(fullName) lets a pod take over its node, and so the cluster. To "
+  /// Says that an operator's own choice may let pods out; nil if it does not.
+  package func podSecurityWarning(in setup: KubernetesSetup) -> String? {
+    let level = withPodSecurity(in: setup).metadata.labels[Self.podSecurity]
+    if ["baseline", "restricted"].contains(level) { return nil }
+    return "Pod Security in \(fullName) may let a pod take over its node, and so the cluster. To "
       + "prevent that:\n  muster kubectl label --overwrite namespace \(fullName) "
       + "\(Self.podSecurity)=baseline"
   }
