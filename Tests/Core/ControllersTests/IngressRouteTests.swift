@@ -142,7 +142,10 @@ extension ControllerBench {
 
   @Test(
     "A snippet counts as a protection only if it can keep somebody out",
-    arguments: [(#"more_set_headers "X-Frame-Options: DENY";"#, false), ("deny all;", true)])
+    arguments: [
+      (#"more_set_headers "X-Frame-Options: DENY";"#, false), ("deny all;", true),
+      (#"add_header Strict-Transport-Security "max-age=9; includeSubDomains";"#, false),
+    ])
   func snippet(text: String, protects: Bool) {
     let ingress = Ingress("shop", hosts: ["a.io"]).with(["configuration-snippet": text])
     #expect((ProtectionGap(in: ingress, .standard, kubectl: "") != nil) == protects)

@@ -98,6 +98,12 @@ private func storedRedirect(_ hosts: String...) -> Ingress {
       files: isInFile ? file : [:])
     bench.start()
     try await bench.settle()
+    // A leader of that release would delete the new routes.
+    #expect(
+      isInFile
+        ? !bench.files.isEmpty : bench.api[Ingress.self, "kube-system/muster-redirect"] != nil)
+    bench.host.state.members[0] = FakeHost.member(1, release: "0.8.0")
+    try await bench.settle()
     let annotated = try bench.api.objects(Ingress.all).filter(\.asksForRedirect)
     #expect(annotated.map(\.fullName).sorted() == ["kube-system/redirects", "shop/blog"])
     #expect(try bench.redirects() == ["b.io/", "c.io", "d.io"] && bench.files.isEmpty)

@@ -12,7 +12,10 @@ from support.probe import WEB
 
 REPAIR_LIMIT = 60
 SAVE = "iptables-save >/root/rules.v4; (echo flush ruleset; nft list ruleset) >/root/rules.nft"
-SAVE_OWN = "(echo 'table inet own; delete table inet own'; nft list table inet own) >/etc/nftables.conf"
+SAVE_OWN = (
+    "nft list table inet own >own.nft && "
+    "(echo 'table inet own; delete table inet own'; cat own.nft) >/etc/nftables.conf"
+)
 FLUSH_HOST_PORTS = "iptables -t nat -S | sed -n 's/^-N CNI-DN-/-F CNI-DN-/p' | xargs -L1 iptables -t nat"
 # For each mode of kube-proxy, what an operator may do with rules that were saved before a pod was replaced.
 WRITES = {

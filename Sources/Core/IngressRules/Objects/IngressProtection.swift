@@ -32,7 +32,7 @@ package enum IngressProtection {
 
   /// A snippet counts as a protection if it has one of these. Most only set headers.
   static let restrictingWords = [
-    "deny", "return", "rewrite", "internal", "auth_", "secure_link", "ssl_", "lua", "include",
+    "deny", "return", "rewrite", "internal", "auth_", "secure_link", "ssl_", "lua", "include ",
   ]
 
   /// nginx's patterns can have these, and Traefik drops a route with one.

@@ -12,7 +12,8 @@ struct AddedRoutes {
 
   /// - Parameter survey: one that has examined all Ingresses.
   init(_ survey: IngressSurvey, _ pass: inout ControllerPass) {
-    let mayDeny = pass.cluster.setup[\.ingressGuard]
+    // An older cluster gets the setting only after its last node, and nothing may open meanwhile.
+    let mayDeny = pass.cluster.setup[SettingTable.rows.ingressGuard.name] != "off"
     let context = PathContext(
       nginx: survey.ingresses.filter { survey.providers.provider(of: $0) == .nginx },
       arguments: survey.providers.isOn ? TraefikPod.runningArguments(&pass) : [],

@@ -1,12 +1,13 @@
 import AddOnControllers
 import ControllerKit
 import KubernetesObjects
+import Membership
 import PlainText
 
 /// Turns the redirects that a release up to 0.7.0 has stored into annotations, once.
 ///
 /// Those releases redirected whole hosts, by one Ingress or one of Traefik's files. That stays
-/// until the routes for the annotations exist.
+/// until the routes for the annotations exist, and no server is left that would delete them.
 struct InheritedRedirects {
   private static let name = "muster-redirect"
   static let fullName = "\(AddOnObjects.namespace)/\(name)"
@@ -39,7 +40,9 @@ struct InheritedRedirects {
       }
     }
     keepRemainder(hosts.filter { !isCovered($0, gatewayHosts: gatewayHosts) }, &pass)
-    guard isSettled, pass.changes.count == planned else { return }
+    guard isSettled, pass.changes.count == planned,
+      !pass.cluster.controlPlane.contains(where: { $0.record.reported.precedes("0.8.0") })
+    else { return }
     if let stored { pass.change("delete the Ingress \(stored.fullName)", .write(.delete, stored)) }
     pass.update(map, to: "remove the earlier redirect from the ConfigMap \(map.fullName)") {
       $0.data[Self.name + ".yaml"] = nil
@@ -62,11 +65,13 @@ struct InheritedRedirects {
     let unredirected = survey.ingresses
       .filter { survey.providers.provider(of: $0) != nil && !isRedirected($0) }
       .flatMap(\.spec.rules).filter { !$0.paths.isEmpty }.map(\.host)
+    // The annotated root outranks an Ingress for any host, but not the other kinds of route.
+    let hasOtherIngress = unredirected.contains {
+      hasRoot ? HostName.covers([host], $0) : HostName.overlap($0, host)
+    }
     let others =
-      unredirected + gatewayHosts
-      + survey.ingressRouteRules.flatMap { $0.hosts.isEmpty ? [""] : $0.hosts }
-    return !own.isEmpty
-      && !others.contains { hasRoot ? HostName.covers([host], $0) : HostName.overlap($0, host) }
+      gatewayHosts + survey.ingressRouteRules.flatMap { $0.hosts.isEmpty ? [""] : $0.hosts }
+    return !own.isEmpty && !hasOtherIngress && !others.contains { HostName.overlap($0, host) }
   }
 
   /// An HTTPRoute without a name stands for any host.
