@@ -48,12 +48,12 @@ struct PinKeeper: Keeper {
       return try await begin(plan(from: current, to: set))
     }
     obstacle = obstacle ?? failure?.reason
-    let unsafe = old.filter(\.hasHole).map(\.description)
-    guard let obstacle, !unsafe.isEmpty else { return }
+    let holes = old.filter(\.hasHole).map(\.description)
+    guard let obstacle, !holes.isEmpty else { return }
     pass.report(
       Alert(
         condition,
-        text: "the nodes run \(joinedList(unsafe, "and")), with known security holes: \(obstacle)",
+        text: "the nodes run \(joinedList(holes, "and")), with known security holes: \(obstacle)",
         fix: "name a mirror or a directory that has the files of muster version --pins: "
           + "muster upgrade \(current.release) --no-backup --from SOURCE"))
   }

@@ -1,4 +1,4 @@
-// Members that still run a release before 0.7.0. The test speaks for them, with their recorded keys.
+// Members that still run a release before 0.7.0. The test speaks for them, with their keys.
 
 import Foundation
 import Testing
@@ -9,7 +9,8 @@ extension Program.ReleaseTests {
     import json, socket, ssl, struct, sys
     data, host, schema = sys.argv[1:]
     file = json.load(open(data + '/identity/node.json'))
-    def identifier(field, name): return bytes([field << 3 | 1]) + struct.pack('<Q', int(file[name], 16))
+    def identifier(field, name):
+      return bytes([field << 3 | 1]) + struct.pack('<Q', int(file[name], 16))
     hello = b'\\x08\\x01' + identifier(2, 'cluster') + b'\\x18\\x01' + identifier(4, 'node')
     hello = b'\\x01' + hello + bytes([9 << 3, int(schema)])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -55,6 +55,8 @@ extension ProgramInTrouble {
           try #require(try await node.stop() == 0)
           try await node.start(.new)
           #expect(try await node.readyComponents()["kubelet"] == kubelet, "on \(node.name)")
+          // After the last node, the cluster first gets the defaults that it lacks.
+          if node === n2 { try await n2.waitUntil("get", "probes", says: "on") }
           try await n2.succeed("set", "kubelet.v=\(number)")
           for node in sandbox.nodes {
             #expect(try await node.arguments(of: "kubelet").contains("--v=\(number)"))

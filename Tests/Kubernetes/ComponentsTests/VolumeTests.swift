@@ -76,7 +76,7 @@ import Testing
   }
 
   @Test(
-    "The digest of a folder outlasts a copy, and changes with what a move keeps beside the contents",
+    "The digest of a folder outlasts a copy, and changes with what a move keeps but the contents",
     arguments: [
       "echo d >>holes; touch -d @7 holes",
       "chmod 600 file", "mv file renamed", "ln -sfn /usr link", "mkdir empty", "touch -d @8 file",
