@@ -79,12 +79,13 @@ def upgrade_under_traffic(cluster: Cluster, package: Path) -> None:
         upgrade(cluster, package)
     finally:
         requests = traffic.stop()
+    failed = [each for each in requests if each.error]
     for kind in KINDS:
-        own = [each for each in requests if each.kind == kind]
-        failed = [each for each in own if each.error]
-        print(f"{kind}: {len(failed)} of {len(own)} requests failed")
-        if kind != "proxy":
-            require(f"no request of the kind {kind} fails {failed}", bool(own) and not failed)
+        total = sum(each.kind == kind for each in requests)
+        require(f"there were requests of the kind {kind}", total > 0)
+        print(f"{kind}: {sum(each.kind == kind for each in failed)} of {total} requests failed")
+    unexpected = [each for each in failed if each.kind != "proxy"]
+    require(f"no request of a pod fails {unexpected}", not unexpected)
 
 
 @pytest.mark.usefixtures("lab")
