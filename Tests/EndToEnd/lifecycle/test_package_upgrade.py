@@ -73,7 +73,7 @@ def upgrade(cluster: Cluster, package: Path) -> None:
 
 
 def upgrade_under_traffic(cluster: Cluster, package: Path) -> None:
-    """A node's proxy to the API is part of its agent, so it is away while that restarts. It is only reported."""
+    """Judges the requests to the application and to DNS. Calls of the API are only counted."""
     traffic = Traffic(cluster.machines, cluster.machines[0])
     try:
         upgrade(cluster, package)
@@ -84,8 +84,8 @@ def upgrade_under_traffic(cluster: Cluster, package: Path) -> None:
         total = sum(each.kind == kind for each in requests)
         require(f"there were requests of the kind {kind}", total > 0)
         print(f"{kind}: {sum(each.kind == kind for each in failed)} of {total} requests failed")
-    unexpected = [each for each in failed if each.kind != "proxy"]
-    require(f"no request of a pod fails {unexpected}", not unexpected)
+    unexpected = [each for each in failed if each.kind in ("web", "dns")]
+    require(f"no request to the application or to DNS fails {unexpected}", not unexpected)
 
 
 @pytest.mark.usefixtures("lab")
