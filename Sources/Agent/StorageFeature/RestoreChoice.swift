@@ -77,6 +77,39 @@ struct RestoreChoice {
         + ". See: muster volume list" + (original.contains("/") ? " \(original)" : ""), .refused)
   }
 
+  /// Throws if a claim would get a live backup in place of a sounder one, and nobody has asked for
+  /// that.
+  /// - Parameter claims: all that Kubernetes has. For a deleted one, its backup says what it asked.
+  func requireSound(among claims: [PersistentVolumeClaim]) throws {
+    guard change.snapshot == nil else { return }
+    for (claim, live) in chosen.sorted(by: { $0.key < $1.key }) {
+      guard let sound = BackupChoice.rival(of: live, among: candidates[claim] ?? []) else {
+        continue
+      }
+      var described = PersistentVolumeClaim()
+      live.shape?.apply(to: &described, isOriginal: true)
+      let saved = claims.first { $0.spec.volumeName == live.volume } ?? described
+      guard saved.mayPause else { continue }
+      throw Failure(
+        "a database may not start from the backup of \(claim) at \(live.time.rfc3339)"
+          + "\(live.kind.mark). To take it all the same: \(command(toRestore: live)). For that of "
+          + "\(sound.time.rfc3339)\(sound.kind.mark): \(command(toRestore: sound))", .refused)
+    }
+  }
+
+  /// Returns the command for all named claims that have a backup of the same moment as one.
+  private func command(toRestore backup: StoredBackup) -> String {
+    let pairs = change.claims.compactMap { claim in
+      candidates[claim]?.first { $0.moment == backup.moment }.map { (claim: claim, backup: $0) }
+    }
+    var words = ["muster volume restore"] + pairs.map(\.claim)
+    if pairs.contains(where: { $0.backup.claim != $0.claim }) {
+      words += pairs.map { "--from \($0.backup.volume)" }
+    }
+    if let node = change.node { words.append("--node \(node)") }
+    return (words + ["--snapshot \(backup.shortID)"]).joined(separator: " ")
+  }
+
   /// Returns the newest shape that the backups of a claim have, up to the chosen one.
   func shape(for claim: String) -> ClaimShape? {
     let older = candidates[claim]?.drop { $0 != chosen[claim] }

@@ -127,6 +127,20 @@ import Testing
     #expect(choice(beside: [3, 5]) == [hour(5), hour(4)])
   }
 
+  @Test("A live backup has a rival in the newest whole one of its volume that is not live")
+  func rival() {
+    var all = Array(backups(at: [1, 2, 3, 4, 5]).reversed())
+    func rival(of place: Int) -> String? { BackupChoice.rival(of: all[place], among: all)?.id }
+    all[1].kind = .live
+    #expect(rival(of: 0) == nil && rival(of: 1) == "3")
+    all[2].damaged = hour(9)
+    all[3].kind = .dumped
+    #expect(rival(of: 1) == "2" && rival(of: 3) == nil)
+    all[3].kind = .live
+    all[4].volume = "of an earlier claim"
+    #expect(rival(of: 1) == nil)
+  }
+
   @Test(
     "Retention goes by the backups' times, whatever today is, and spares the last consistent one",
     arguments: [80, 99_000, -480_000] as [Int64])

@@ -149,8 +149,10 @@ def no_room(cluster: Cluster, server: Machine) -> None:
     try:
         said = cluster.type(server, "muster backup")
         assert "no room for a copy" in said, f"a backup without room gave: {said}"
-        for command in "muster volume list", "muster status", f"muster volume restore {bank.SQLITE} --dry-run --force":
+        for command in "muster volume list", "muster status":
             expect(f"a live backup is marked in: {command}", server, command, "(taken live)")
+        restore = f"muster volume restore {bank.SQLITE} --dry-run --force"
+        refused("a restore takes it only by name", server, restore, "(taken live)", "--snapshot")
         expect("health names the ways out", server, "muster health", "was taken live", code=1)
         refused("a move there is refused", server, f"{move_postgres} {node.name}", "room")
         server.shell(f"muster kubectl annotate pod --selector app=sqlite '{dump}'")

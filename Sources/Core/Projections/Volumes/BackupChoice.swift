@@ -33,6 +33,16 @@ package enum BackupChoice {
     return left.compactMapValues(\.first)
   }
 
+  /// Returns the newest whole backup of the same volume that was taken in a pause, or has a dump, if
+  /// a chosen one has neither. Only the owner knows which of the two is worth more.
+  /// - Parameter all: the backups of one claim, the newest first.
+  package static func rival(of chosen: StoredBackup, among all: [StoredBackup]) -> StoredBackup? {
+    guard chosen.kind == .live else { return nil }
+    return all.drop { $0 != chosen }.first {
+      $0.volume == chosen.volume && $0.damaged == nil && $0.kind != .live
+    }
+  }
+
   /// Chooses the cluster's own backup, on a machine that has no log.
   /// - Returns: the newest one up to a time. If its cluster began while an older one went on, as in
   ///   a rehearsal, the newest of that one follows.

@@ -35,7 +35,8 @@ extension PersistentVolumeClaim {
   package var isOptedOut: Bool {
     metadata.annotations[Self.backupAnnotation].flatMap(TypedValue.truth) == false
   }
-  var mayPause: Bool { metadata.annotations[Self.backupAnnotation] != "live" }
+  /// Whether its pods may be paused for a backup. Otherwise it asks for live backups.
+  package var mayPause: Bool { metadata.annotations[Self.backupAnnotation] != "live" }
 
   /// Returns the arguments of kubectl that set an annotation (`KEY=VALUE`), or remove it (`KEY-`).
   func annotating(_ change: String) -> String {
