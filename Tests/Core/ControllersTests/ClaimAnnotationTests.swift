@@ -49,6 +49,7 @@ extension ControllerBench {
     try add(Node.all)
     try add(BackupNotes.query)
     try add(ObjectQuery<Pod>(namespace: "shop"))
+    try add(ObjectQuery<StatefulSet>(namespace: "shop"))
     return objects
   }
 
@@ -278,6 +279,26 @@ extension ControllerBench {
     }
     try bench.api.edit(Pod.self, "shop/db") { $0.metadata.ownerReferences = [] }
     try await bench.waitForAlert(with: "would not restore shop/a", "has no controller")
+  }
+
+  @Test("is an alert, and is not restored, for as long as its StatefulSet has several replicas")
+  func replicas() async throws {
+    func scale(_ name: String, to count: Int) throws {
+      var set = StatefulSet(named: name, in: "shop")
+      set.spec.replicas = count
+      try bench.api.put(set)
+    }
+    bench.api.remove(Pod.self, "shop/db")
+    try bench.addUser("db-main-0", of: "a", "b")
+    try scale("db-main", to: 2)
+    try scale("db", to: 3)
+    bench.start()
+    try await bench.waitForAlert(with: "would not restore shop/a", "shop/db-main has several")
+    try fence()
+    #expect(try restore().obstacle?.fix?.hasSuffix("pvc/a muster/restore-after-") == true)
+    #expect(try restore().step != .restore)
+    try scale("db-main", to: 1)
+    #expect(try restore().step == .restore)
   }
 
   @Test("is an alert if an annotation cannot take effect")

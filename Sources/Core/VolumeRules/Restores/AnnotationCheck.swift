@@ -20,7 +20,10 @@ struct AnnotationCheck {
     // Every server needs these at a machine's death.
     _ = pass.listIfKnown(Node.all)
     _ = pass.listIfKnown(BackupNotes.query)
-    for query in RestoreFacts.podQueries(for: claims) { _ = pass.listIfKnown(query) }
+    for namespace in RestoreFacts.namespaces(of: claims) {
+      _ = pass.listIfKnown(ObjectQuery<Pod>(namespace: namespace))
+      _ = pass.listIfKnown(ObjectQuery<StatefulSet>(namespace: namespace))
+    }
 
     var problems = annotated.flatMap { claim in
       annotations.filter { $0.isSet(on: claim) }.compactMap {

@@ -97,6 +97,15 @@ package struct AutomaticRestore: Sendable {
     throws(Obstacle)
   {
     let annotation = DurationAnnotation.restoreAfter
+    // The other replicas have writes that the backup lacks, and may not notice that it goes back.
+    if let set = facts.replicatedSet(using: self.claims),
+      let asking = claims.first(where: annotation.isSet)
+    {
+      throw Obstacle(
+        reason: "the StatefulSet \(set.fullName) has several replicas",
+        fix: "leave the failover to the database itself: muster kubectl "
+          + asking.annotating("\(annotation.key)-"))
+    }
     if let other = claims.first(where: { annotation.value(in: $0) == nil }) {
       throw Obstacle(
         reason: "its pod also has \(other.fullName), which lacks \(annotation.key)",

@@ -13,20 +13,22 @@ struct RestoreFacts {
   private let volumes: [PersistentVolume]
   private let nodes: [Node]
   private let pods: [Pod]
+  private let statefulSets: [StatefulSet]
 
-  /// Returns the queries for the pods of the claims that ask for a restore.
-  static func podQueries(for claims: ObjectList<PersistentVolumeClaim>) -> [ObjectQuery<Pod>] {
+  /// Returns the namespaces of the claims that ask for a restore.
+  static func namespaces(of claims: ObjectList<PersistentVolumeClaim>) -> [String] {
     let asking = claims.unsorted.filter { DurationAnnotation.restoreAfter.value(in: $0) != nil }
-    return Set(asking.map(\.metadata.namespace)).sorted().map { ObjectQuery(namespace: $0) }
+    return Set(asking.map(\.metadata.namespace)).sorted()
   }
 
   /// Returns nil if no claim asks for a restore, and while some objects are not known.
   init?(_ objects: CachedObjects, in cluster: Cluster, at now: Timestamp) {
     guard let claims = objects[PersistentVolumeClaim.all] else { return nil }
-    let queries = Self.podQueries(for: claims)
-    let lists = queries.compactMap { objects[$0] }
-    guard !queries.isEmpty, lists.count == queries.count, let nodes = objects[Node.all],
-      let volumes = objects[PersistentVolume.all]
+    let namespaces = Self.namespaces(of: claims)
+    let lists = namespaces.compactMap { objects[ObjectQuery<Pod>(namespace: $0)] }
+    let sets = namespaces.compactMap { objects[ObjectQuery<StatefulSet>(namespace: $0)] }
+    guard !namespaces.isEmpty, lists.count == namespaces.count, sets.count == namespaces.count,
+      let nodes = objects[Node.all], let volumes = objects[PersistentVolume.all]
     else { return nil }
     self.cluster = cluster
     self.now = now
@@ -34,12 +36,19 @@ struct RestoreFacts {
     self.volumes = Array(volumes)
     self.nodes = Array(nodes)
     pods = lists.flatMap { $0.filter { !$0.hasFinished && !$0.claims.isEmpty } }
+    statefulSets = Array(sets.joined())
     schedule = VolumeSchedule(
       for: claims, BackupNotes(in: objects[BackupNotes.query]), cluster.setup)
   }
 
   func check(_ claims: [String]) throws(TransferCheck.Obstacle) -> TransferCheck {
     try TransferCheck(claims: claims, in: cluster, volumes: volumes, nodes: nodes, pods: pods)
+  }
+
+  /// Returns a StatefulSet with several replicas, of which one uses some claims.
+  func replicatedSet(using claims: [String]) -> StatefulSet? {
+    let users = pods.filter { $0.claims.contains(where: claims.contains) }
+    return statefulSets.first { $0.spec.replicas ?? 1 > 1 && users.contains(where: $0.owns) }
   }
 
   /// Returns whether an operator has ended the last transfer of a volume, later than an index.

@@ -25,6 +25,7 @@ struct VolumeObjects {
     objects[StorageClass.named("hostpath")] = classes
     objects[ObjectQuery<Pod>(namespace: "shop")] =
       pending.isEmpty ? pods : ObjectList(Array(pods) + pending.values)
+    objects[ObjectQuery<StatefulSet>(namespace: "shop")] = ObjectList()
     for name in nodes.names {
       objects[Pod.on(node: name)] = ObjectList(pods.filter { $0.spec.nodeName == name })
     }
