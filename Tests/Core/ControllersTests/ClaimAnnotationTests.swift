@@ -114,23 +114,25 @@ extension ControllerBench {
     #expect(bench.alerts == ["the backup of shop/a and shop/b is overdue"])
   }
 
-  @Test("gets a longer one if its pauses take too long, and the list says so")
-  func stretched() async throws {
+  @Test("pauses its pods for at most a twentieth of the time, and keeps its interval")
+  func longPause() async throws {
     let group = ["a", "b"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
     bench.host.state.isLeading = false
     bench.pass(61)
     var result = VolumeJobResult(
       saved: group.map { [now = bench.clock.wall] in SavedData($0.name, at: now) })
-    result.pause = .seconds(8)
+    result.pause = .seconds(20)
     bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2)))] =
       .success(.jobEnded(result))
     bench.host.state.isLeading = true
     try await bench.wait(for: "a round") { events.count == 4 }
     try await bench.settle()
-    bench.pass(100)
+    bench.pass(200)
     try await bench.settle()
-    #expect(try events.count == 4 && bench.list().volumes[0].interval?.seconds == 180)
-    #expect(try bench.list().stakes.contains { $0.contains("stretched for shop/a (every 3m)") })
+    #expect(try events.count == 4 && bench.list().volumes[0].interval?.seconds == 60)
+    #expect(bench.alerts == ["the backup of shop/a and shop/b is overdue"])
+    bench.pass(200)
+    try await bench.wait(for: "the next round") { events.count == 6 }
   }
 
   @Test("is saved at once after a restore, as any claim is")

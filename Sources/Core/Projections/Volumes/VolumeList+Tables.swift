@@ -28,7 +28,7 @@ extension VolumeList {
     tables += others.compactMap(\.self)
     tables += deleted.compactMap { Self.table(ofBackups: $0, title: "BACKUP OF \($0.volume)") }
     tables += [copyTable, trashTable].compactMap(\.self)
-    tables += [stretchedIntervals, clusterStake].compactMap(\.self).map { "warning: \($0)\n" }
+    if let clusterStake { tables.append("warning: \(clusterStake)\n") }
     return tables.joined(separator: "\n")
   }
 

@@ -59,12 +59,12 @@ package struct VolumeList: Codable, Sendable {
   /// The interval of a claim that has its own.
   package struct Interval: Codable, Sendable {
     package var askedSeconds: Int64
-    /// It is longer if backups or their pauses take too long.
+    /// The same, for the scripts that read it.
     package var seconds: Int64
 
-    package init(asked: Duration, actual: Duration) {
+    package init(_ asked: Duration) {
       askedSeconds = asked.wholeSeconds
-      seconds = actual.wholeSeconds
+      seconds = askedSeconds
     }
   }
 
@@ -260,20 +260,7 @@ package struct VolumeList: Codable, Sendable {
     var sentences = nodes.sorted().prefix(Self.namedLimit).compactMap(stake)
     let rest = nodes.count - sentences.count
     if rest > 0 { sentences.append("\(counted(rest, "more node")) in: muster volume list") }
-    return sentences + [stretchedIntervals, clusterStake].compactMap(\.self)
-  }
-
-  /// Names the claims that get fewer backups than they ask for; nil if there are none.
-  var stretchedIntervals: String? {
-    let claims = volumes.compactMap { row -> String? in
-      guard let interval = row.interval, interval.seconds > interval.askedSeconds else {
-        return nil
-      }
-      return "\(row.claim) (every \(Age(.seconds(interval.seconds))))"
-    }
-    guard !claims.isEmpty else { return nil }
-    return escapedForDisplay(
-      "backups take too long for muster/backup-every, so it is stretched for \(shortList(claims))")
+    return sentences + [clusterStake].compactMap(\.self)
   }
 
   /// Names the claims whose data may be on any machine; nil if there are none.

@@ -143,7 +143,7 @@ struct BackupController: Controller {
         continue
       }
       jobs[place].ask(&pass)
-      frequent.measure(jobs[place], dueBackups)
+      frequent.notePause(of: jobs[place])
       if jobs[place].isRunning, let started = jobs[place].started {
         starts[node, default: []].append(started)
       }

@@ -21,12 +21,9 @@ struct BackupNotes: Equatable {
   private static let name = "muster-backups"
   private static let namespace = "kube-system"
   private static let unchangedPrefix = "unchanged.muster/"
-  private static let stretchedPrefix = "stretched.muster/"
 
   /// By volumes.
   var unchanged: [String: Unchanged] = [:]
-  /// The intervals that backups need, where these are longer than those of their claims.
-  var stretched: [String: Duration] = [:]
 
   /// A note that cannot be read counts as none, and then a backup follows.
   init(in leases: ObjectList<Lease>?) {
@@ -36,8 +33,6 @@ struct BackupNotes: Equatable {
       if key.hasPrefix(Self.unchangedPrefix), numbers.count == 2 {
         unchanged[String(key.trimmingPrefix(Self.unchangedPrefix))] = Unchanged(
           round: numbers[0], until: Timestamp(milliseconds: Int64(numbers[1])))
-      } else if key.hasPrefix(Self.stretchedPrefix), numbers.count == 1 {
-        stretched[String(key.trimmingPrefix(Self.stretchedPrefix))] = .seconds(numbers[0])
       }
     }
   }
@@ -55,9 +50,6 @@ struct BackupNotes: Equatable {
     var annotations: [String: String] = [:]
     for (volume, note) in unchanged {
       annotations[Self.unchangedPrefix + volume] = "\(note.round) \(note.until.milliseconds)"
-    }
-    for (volume, interval) in stretched {
-      annotations[Self.stretchedPrefix + volume] = "\(interval.wholeSeconds)"
     }
     pass.keep(Lease.self, named: Self.name, in: Self.namespace, if: !annotations.isEmpty) {
       $0.metadata.annotations = annotations

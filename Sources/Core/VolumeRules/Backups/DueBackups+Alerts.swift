@@ -49,12 +49,15 @@ extension DueBackups {
       else { return nil }
       return "is overdue" + (backup.map { ": it has run since \($0.since.rfc3339)" } ?? "")
     } _: { names, titles, text in
-      Alert(
+      let byPauses =
+        schedule.asked[names[0]] == nil
+        ? "" : "; if this recurs, the pods' pauses are too long, so raise muster/backup-every"
+      return Alert(
         "backup-age", text: "the backup of \(titles) \(text)",
         fix: unfinished[names[0]] == nil
-          ? "muster backup"
+          ? "muster backup" + byPauses
           : "look for a dump command that hangs, or a huge sparse file; if the target is too slow, "
-            + "raise backup.every")
+            + "raise " + (schedule.asked[names[0]] == nil ? "backup.every" : "muster/backup-every"))
     }
   }
 

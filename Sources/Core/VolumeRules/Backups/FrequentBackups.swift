@@ -16,10 +16,13 @@ struct FrequentBackups {
     var isUnchanged: Bool?
   }
 
+  /// These backups pause a pod for at most one part in so many of its time.
+  private static let pauseShare = 20
+
   /// By the first volume of each group. A question lasts for as long as its group is due.
   private var questions: [String: Question] = [:]
-  /// The intervals that the last jobs of this leader call for, by volumes.
-  private var needed: [String: Duration] = [:]
+  /// The earliest time for the next pause, by volumes.
+  private var nextPauses: [String: Instant] = [:]
   /// The volumes that are due, and may have changed.
   private(set) var changed: Set<String> = []
 
@@ -33,6 +36,7 @@ struct FrequentBackups {
     let earlier = exchange(&questions, with: [:])
     changed = []
     for (member, names) in groups {
+      if let next = names.compactMap({ nextPauses[$0] }).max(), !pass.hasPassed(next) { continue }
       guard let round = dueBackups.commonRound(of: names), member.hasVolumeJobs else {
         changed.formUnion(names)
         continue
@@ -56,23 +60,13 @@ struct FrequentBackups {
       }
     }
     notes.unchanged = notes.unchanged.filter { schedule.asked[$0.key] != nil }
-    needed = needed.filter { schedule.asked[$0.key] != nil }
-    notes.stretched = notes.stretched.merging(needed) { $1 }.filter { name, interval in
-      interval > schedule.asked[name] ?? interval
-    }
+    nextPauses = nextPauses.filter { schedule.asked[$0.key] != nil }
     notes.store(&pass)
   }
 
-  /// Notes how long a job has taken. A volume's first backup says nothing about the later ones.
-  mutating func measure(_ job: BackupJob, _ dueBackups: DueBackups) {
-    guard let result = job.result, result.problem == nil, let started = job.started,
-      let ended = job.ended
-    else { return }
-    for name in job.names where dueBackups.schedule.asked[name] != nil {
-      guard dueBackups.setup.newestBackup(of: name) != nil,
-        !dueBackups.setup.isReplacedSinceBackup(name)
-      else { continue }
-      needed[name] = VolumeSchedule.interval(forJobsOf: ended - started, pausing: result.pause)
-    }
+  /// Notes for how long a job has paused its pods. The time that the target takes does not count.
+  mutating func notePause(of job: BackupJob) {
+    guard let pause = job.result?.pause, let started = job.started else { return }
+    for name in job.names { nextPauses[name] = started + pause * Self.pauseShare }
   }
 }

@@ -33,21 +33,10 @@ struct VolumeSchedule {
   }
 
   /// Returns the time between two backups of a volume, or of the cluster.
-  func interval(of name: String) -> Duration {
-    let usual = setup[\.backupInterval]
-    return asked[name].map { min(max($0, notes.stretched[name] ?? $0), usual) } ?? usual
-  }
+  func interval(of name: String) -> Duration { asked[name] ?? setup[\.backupInterval] }
 
   /// Returns the time up to which the newest backup has all writes; nil if there is none.
   func savedTime(of name: String) -> Timestamp? {
     notes.unchangedTime(of: name, in: setup) ?? setup.newestBackup(of: name)?.time
-  }
-
-  /// Returns the interval at which backups run for at most half of the time, and pause the pods for
-  /// at most a twentieth of it.
-  static func interval(forJobsOf length: Duration, pausing pause: Duration) -> Duration {
-    let step: Int64 = 30
-    let seconds = max(length * 2, pause * 20).wholeSeconds
-    return .seconds((seconds + step - 1) / step * step)
   }
 }

@@ -66,9 +66,7 @@ extension VolumeList {
     }
     for (place, row) in volumes.enumerated() {
       volumes[place].restore = restores[row.volume]
-      volumes[place].interval = schedule.asked[row.volume].map {
-        Interval(asked: $0, actual: schedule.interval(of: row.volume))
-      }
+      volumes[place].interval = schedule.asked[row.volume].map { Interval($0) }
       let unchanged = notes.unchangedTime(of: row.volume, in: cluster.setup)
       volumes[place].backup?.unchangedAgeSeconds = unchanged.map {
         (now - $0).magnitude.wholeSeconds
