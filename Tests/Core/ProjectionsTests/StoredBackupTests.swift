@@ -158,6 +158,15 @@ import Testing
     }
   }
 
+  @Test("Frequent backups push out none of those that a plain number keeps of the regular rounds")
+  func frequent() throws {
+    let all = backups(at: [0, 24, 48, 72, 96] + Array(97..<110))
+    let rule = try #require(BackupRetention("4"))
+    let surplus = rule.surplus(among: ["a": all], every: .seconds(86_400), at: hour(110))["a"] ?? []
+    let kept = all.filter { !surplus.contains($0) }.map(\.time)
+    #expect(kept == [24, 48, 72, 106, 107, 108, 109].map(hour))
+  }
+
   @Test(
     "All data is read within four weeks, at any interval",
     arguments: [1, 24, 7 * 24, 28 * 24] as [Int64])

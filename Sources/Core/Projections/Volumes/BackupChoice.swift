@@ -70,10 +70,13 @@ extension BackupRetention {
   /// Returns the backups that the rule does not keep. The newest one stays in any case, and so do
   /// the newest consistent one and the newest with a dump. That also holds for those which fit
   /// their companions'.
-  /// - Parameter all: one cluster's backups of the volumes that are saved together.
-  package func surplus(among all: [String: [StoredBackup]], at now: Timestamp) -> [String:
-    [StoredBackup]]
-  {
+  /// - Parameters:
+  ///   - all: one cluster's backups of the volumes that are saved together.
+  ///   - interval: the time between two rounds for all. A plain number also keeps the last backup
+  ///     of that many intervals, so that more frequent backups push out no older ones.
+  package func surplus(
+    among all: [String: [StoredBackup]], every interval: Duration = .zero, at now: Timestamp
+  ) -> [String: [StoredBackup]] {
     let whole = all.mapValues { $0.newestFirst(at: now).filter { $0.damaged == nil } }
     let moments = whole.mapValues { Set($0.map(\.moment)) }
     var keptMoments: Set<StoredBackup.Moment> = []
@@ -81,7 +84,9 @@ extension BackupRetention {
       let fitting = backups.filter { backup in
         backup.companions.allSatisfy { moments[$0]?.contains(backup.moment) != false }
       }
-      keptMoments.formUnion((kept(of: backups) + kept(of: fitting)).map(\.moment))
+      for list in [backups, fitting] {
+        keptMoments.formUnion(kept(of: list, every: interval).map(\.moment))
+      }
     }
     return all.mapValues { backups in
       backups.filter { backup in
@@ -92,15 +97,17 @@ extension BackupRetention {
   }
 
   /// Only periods with a backup count, so neither an outage nor a wrong clock empties a target.
-  private func kept(of backups: [StoredBackup]) -> [StoredBackup] {
+  private func kept(of backups: [StoredBackup], every interval: Duration) -> [StoredBackup] {
     var kept = Array(backups.prefix(1))
     kept += [.consistent, .dumped].compactMap { kind in backups.first { $0.kind == kind } }
+    kept += backups.prefix(counts[0] ?? 0)
     for (hours, count) in counts {
+      let length = hours == 0 ? interval.wholeSeconds : Int64(hours) * 3600
+      guard length > 0 else { continue }
       var periods: Set<Int64> = []
       let lasts = backups.filter { backup in
         // Weeks begin on Mondays, and 1970 began on a Thursday.
-        let hour = backup.time.milliseconds / 3_600_000 + 3 * 24
-        return hours == 0 || periods.insert(hour / Int64(hours)).inserted
+        periods.insert((backup.time.seconds + 3 * 86_400) / length).inserted
       }
       kept += lasts.prefix(count)
     }

@@ -13,6 +13,8 @@ package struct BackupJobContext: Codable, Sendable {
   package var order: StoredBackup.Order
   private var milliseconds: Int64
   package var retention: BackupRetention?
+  /// `backup.every`; nil if the leader does not say it.
+  private var intervalSeconds: Int64?
   package var isThinningDue: Bool = false
   /// By the names of the volumes.
   package var shapes: [String: ClaimShape]?
@@ -26,7 +28,7 @@ package struct BackupJobContext: Codable, Sendable {
   private enum CodingKeys: String, CodingKey {
     case order
     case milliseconds = "time"
-    case retention, isThinningDue, shapes, abandoned, rounds, checkedDays
+    case retention, intervalSeconds, isThinningDue, shapes, abandoned, rounds, checkedDays
   }
 
   /// The leader's time. No other clock dates a backup.
@@ -37,6 +39,7 @@ package struct BackupJobContext: Codable, Sendable {
     milliseconds = now.milliseconds
     order = .init(incarnation: cluster.incarnation, round: round)
     retention = setup[\.backupRetention]
+    intervalSeconds = setup[\.backupInterval].wholeSeconds
     for data in names.compactMap(setup.newestBackup) {
       // Only a node that checks its backups also notes their rounds at the target.
       rounds[data.name] = data.checked == nil ? 0 : data.round
@@ -74,7 +77,8 @@ package struct BackupJobContext: Codable, Sendable {
   /// until the log has a later one.
   /// - Parameter all: one cluster's backups of the volumes that are saved together.
   package func surplus(among all: [String: [StoredBackup]]) -> [String: [StoredBackup]] {
-    let surplus = retention?.surplus(among: all, at: time) ?? [:]
+    let surplus =
+      retention?.surplus(among: all, every: .seconds(intervalSeconds ?? 0), at: time) ?? [:]
     return surplus.mapValues { backups in
       backups.filter { backup in
         guard backup.damaged == nil, let round = backup.order?.round else { return true }
