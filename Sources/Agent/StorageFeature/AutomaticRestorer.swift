@@ -66,28 +66,22 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
   ) async throws {
     switch action {
     case .restore(let node): try await begin(restore, on: node)
-    case .move(let node):
-      let reason = VolumeEvent.recordable(refusal ?? "")
-      for plan in try await plans(to: .move, restore, on: node).plans {
-        try await agent.append(
-          .volume(.moving(plan.transfer)), actor: settings.name, reason: reason)
-      }
+    case .withdraw:
+      let state = try await agent.confirmed(to: "restore volumes").cluster.setup.volumes
+      guard let group = state.transfers[restore.volumes[0].fullName]?.value.group,
+        let step = state.failure(of: group.id, because: refusal ?? "")
+      else { return }
+      try await agent.append(
+        .volume(.advanced(step)), actor: settings.name, reason: "another node gets a try")
     }
   }
 
-  private func plans(to action: VolumeChange.Action, _ restore: AutomaticRestore, on node: String)
-    async throws -> (plans: [TransferPlanner.PlannedTransfer], cluster: Cluster)
-  {
+  private func begin(_ restore: AutomaticRestore, on node: String) async throws {
     let cluster = try await agent.confirmed(to: "restore volumes").cluster
     let planner = TransferPlanner(agent)
-    var change = VolumeChange(action, claims: restore.claims)
+    var change = VolumeChange(.restore, claims: restore.claims)
     change.node = node
-    let check = try await planner.check(restore.claims, in: cluster)
-    return (try await planner.plans(for: change, check), cluster)
-  }
-
-  private func begin(_ restore: AutomaticRestore, on node: String) async throws {
-    let (plans, cluster) = try await plans(to: .restore, restore, on: node)
+    let plans = try await planner.plans(for: change, planner.check(restore.claims, in: cluster))
     let backups = plans.compactMap(\.backup)
     if let objection = restore.objection(to: backups) { throw Failure(objection, .refused) }
     let reason = restore.reason(for: backups, in: cluster)
@@ -99,12 +93,13 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
   }
 
   private func alert(aboutUnplaced restore: AutomaticRestore, _ refusal: String) -> Alert {
-    Alert(
+    let claims = restore.claims.joined(separator: " ")
+    return Alert(
       condition, of: restore.claims[0],
       text: "muster has restored \(shortList(restore.claims)), but "
         + VolumeEvent.recordable(refusal),
-      fix: "remove that cause on \(restore.member.name), or choose another node: muster volume "
-        + "move \(restore.claims.joined(separator: " ")) NODE")
+      fix: "remove that cause, bring \(restore.member.name) back, or choose another node: muster "
+        + "volume move --cancel \(claims) && muster volume restore \(claims) --node NODE")
   }
 
   private func alert(about claims: [String], _ reason: String) -> Alert {

@@ -77,6 +77,11 @@ extension TransferStep {
   fileprivate func phrase(in cluster: Cluster) -> String {
     let transfers = cluster.setup.volumes.transfers.values.filter { $0.value.group.id == group }
     let claims = shortList(transfers.map(\.value.claim).sorted())
+    if concernsOffer {
+      return problem.isEmpty
+        ? "the data of \(claims) is in place, and waits for a pod to start"
+        : "the restore of \(claims) is being taken back (\(problem))"
+    }
     return switch to {
     case .copying: "the data of \(claims) is being copied"
     case .stopping: "the pods of \(claims) are being stopped"

@@ -1,12 +1,12 @@
 import ControllerLoop
 import FakeKubernetes
-import KubernetesObjects
 import Membership
 import Platform
 import Projections
 import Testing
 
 @testable import ControllerKit
+@testable import KubernetesObjects
 @testable import VolumeRules
 
 extension PersistentVolume.Spec {
@@ -185,6 +185,64 @@ extension ControllerCase {
     try bench.beginMove(of: "c", from: .backup(snapshot: "1"))
     try await bench.settle()
     #expect(bench.placement(of: "c")?.node == "n3" && bench.api[Pod.self, "shop/db"] == nil)
+  }
+
+  /// Has muster restore the volume c on n3 after the death of n2, and gives its next pod that node.
+  private func offer() async throws {
+    try bench.api.edit(PersistentVolumeClaim.self, "shop/c") {
+      $0.metadata.annotations["muster/restore-after"] = "0s"
+    }
+    try await bench.settle()
+    try bench.host.record(.failover(.down(NodeID(2), since: .now)))
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    var transfer = VolumeTransfer(
+      volume: "pvc-c", claim: "shop/c", from: "n2", to: NodeID(3), origin: .backup(snapshot: "1"))
+    transfer.group = TransferGroup(id: 1, size: 1)
+    transfer.outage = 7
+    try bench.host.record(.volume(.moving(transfer)))
+    try await bench.settle()
+    var pod = Pod(named: "db", in: "shop")
+    pod.spec.mount(claim: "c")
+    pod.spec.nodeName = "n3"
+    pod.status.phase = "Pending"
+    try bench.api.put(pod)
+    try await bench.settle()
+    #expect(bench.host.state.setup.volumes.offeringNode(of: "pvc-c") == NodeID(3))
+    #expect(bench.placement(of: "c") == nil)
+  }
+
+  @Test("An automatic restore is final once a container has started, also in a Pending pod")
+  func finalRestore() async throws {
+    try await offer()
+    try bench.api.edit(Pod.self, "shop/db") {
+      $0.status.containerStatuses = [.init(containerID: ""), .init(containerID: "containerd://1")]
+    }
+    try await bench.settle()
+    try bench.host.record(.failover(.up(NodeID(2), fence: 7)))
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.node == "n3" && retiring == [NodeID(2)])
+  }
+
+  @Test("The old machine wins if it returns before that", arguments: [false, true])
+  func returnBeforeStart(startsMeanwhile: Bool) async throws {
+    try await offer()
+    try bench.host.record(.failover(.up(NodeID(2), fence: 7)))
+    try await bench.settle()
+    let cluster = bench.host.cluster()
+    #expect(cluster.setup.volumes.offeringNode(of: "pvc-c") == nil)
+    #expect(bench.isEnding("db") && bench.placement(of: "c") == nil)
+    let again = TransferStep(group: 1, from: .installing, to: .installing)
+    #expect(throws: Refusal.self) {
+      try cluster.setup.requirePossible(.advanced(again), in: cluster)
+    }
+    if startsMeanwhile {
+      try bench.api.edit(Pod.self, "shop/db") { $0.status.phase = "Running" }
+    } else {
+      bench.api.remove(Pod.self, "shop/db")
+    }
+    try await bench.settle()
+    #expect(bench.placement(of: "c")?.node == (startsMeanwhile ? "n3" : "n2"))
+    #expect(retiring == [NodeID(startsMeanwhile ? 2 : 3)])
   }
 
   @Test("A transfer is done once the same claim is bound, and the scheduler has placed its pods")

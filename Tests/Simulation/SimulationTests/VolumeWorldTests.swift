@@ -31,6 +31,7 @@ import Testing
       seen.isSuperset(of: [
         "restored by itself", "held a restore back", "cut off", "found unchanged",
         "returned while copying", "returned while stopping", "returned while installing",
+        "took an offer back",
       ]))
   }
 

@@ -24,6 +24,7 @@ package struct Pod: APIObject {
     /// Why it has failed, like `Evicted`; empty if its containers have ended by themselves.
     package var reason: String = ""
     package var conditions: [ObjectCondition] = []
+    var containerStatuses: [ContainerStatus] = []
     var podIP: String = ""
     var podIPs: [[String: String]] = []
 
@@ -37,6 +38,11 @@ package struct Pod: APIObject {
         podIPs = newValue.map { ["ip": $0] }
       }
     }
+  }
+
+  struct ContainerStatus: Codable, Equatable, Sendable {
+    /// Empty until the container exists.
+    var containerID: String
   }
 
   package struct Toleration: Codable, Equatable, Sendable {
@@ -112,6 +118,13 @@ package struct Pod: APIObject {
   }
 
   package var isReady: Bool { status.conditions.ready?.status == "True" }
+
+  /// Whether one of its containers has run, apart from the init containers. A pod is still Pending
+  /// while another one waits, and it fails if it is deleted before any has run.
+  package var hasStarted: Bool {
+    ["Running", "Succeeded"].contains(status.phase)
+      || status.containerStatuses.contains { !$0.containerID.isEmpty }
+  }
 
   /// Whether its containers have ended for good.
   package var hasFinished: Bool { status.phase == "Succeeded" || status.phase == "Failed" }

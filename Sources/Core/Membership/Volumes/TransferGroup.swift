@@ -46,4 +46,8 @@ package struct TransferStep: Hashable, Sendable {
     self.to = to
     self.problem = problem
   }
+
+  /// Whether it offers the data of an automatic restore to the pods or, with a problem, withdraws
+  /// that offer. The group stays at `installing`, so its volumes still belong to their old node.
+  package var concernsOffer: Bool { from == .installing && to == .installing }
 }

@@ -174,6 +174,12 @@ package struct VolumeState: Hashable, Sendable {
     group == TransferGroup.missing.id ? .ofMissingGroup : steps[group]?.value
   }
 
+  /// Returns the offer of a group's data to its pods, or the withdrawal that has followed it; nil
+  /// before the offer, and once the group has arrived or failed.
+  package func offer(of group: UInt64) -> TransferStep? {
+    lastStep(of: group).flatMap { $0.concernsOffer ? $0 : nil }
+  }
+
   func contradiction(_ event: VolumeEvent) -> String? {
     switch event {
     case .moving(let transfer):
@@ -220,7 +226,7 @@ package struct VolumeState: Hashable, Sendable {
 
 extension KubernetesSetup {
   /// Returns whether muster began a restore by itself, and the volume's machine has been up since.
-  /// That machine has the later writes, so the restore must not take effect.
+  /// That machine has the later writes, so only a pod that has started makes the restore final.
   package func isOvertaken(_ transfer: VolumeTransfer, in cluster: Cluster) -> Bool {
     // A removal ends the outage, too, and a later member may have the same name.
     guard let index = transfer.outage, let home = cluster.node(named: transfer.from),
@@ -233,6 +239,15 @@ extension KubernetesSetup {
   package func requirePossible(_ event: VolumeEvent, in cluster: Cluster) throws(Refusal) {
     if let why = event.nodes.lazy.compactMap(cluster.inactiveReason).first {
       throw .requestInvalid(why)
+    }
+    if case .advanced(let step) = event, let offer = volumes.offer(of: step.group) {
+      // A pod may be starting, so a withdrawal has to come before a failure.
+      let givesUp =
+        offer.problem.isEmpty ? step.concernsOffer && !step.problem.isEmpty : step.to == .failed
+      guard givesUp || step.to == .arrived else {
+        throw .requestInvalid("that restore has gone on meanwhile. See: muster status")
+      }
+      return
     }
     let transfers: [VolumeTransfer] =
       switch event {

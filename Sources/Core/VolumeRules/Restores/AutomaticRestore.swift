@@ -48,6 +48,8 @@ package struct AutomaticRestore: Sendable {
   package let outage: UInt64?
   /// Whether the claims are being moved or restored.
   let isUnderWay: Bool
+  /// The name of the node on which the restored data waits for a pod; nil if there is none.
+  package let offeringNode: String?
   /// Whether the pods have a node.
   let arrival: VolumeArrival
   /// The names of the other nodes that may take the claims, the best first.
@@ -66,6 +68,8 @@ package struct AutomaticRestore: Sendable {
     self.outage = outage?.index
     round = volumes.map { setup.savedRound(of: $0.fullName) }.min() ?? 0
     isUnderWay = volumes.contains { setup.volumes.transfers[$0.fullName] != nil }
+    let offering = volumes.compactMap { setup.volumes.offeringNode(of: $0.fullName) }.first
+    offeringNode = offering.map { facts.cluster.name(of: $0) }
     arrival = facts.arrival(of: volumes)
     // `requirePlace` reports why there are none.
     let able = (try? facts.check(volumes.map(\.claim)))?.targets(except: member.name) ?? []
@@ -220,6 +224,6 @@ package struct AutomaticRestore: Sendable {
     let lost = death.flatMap { death in later.map { max(.zero, death - $0) } } ?? loss
     return
       "\(member.name) is fenced. Up to \(lost.wholeSeconds + 1) seconds of writes before it went "
-      + "silent are lost, and any later ones; if it returns, its folder goes to its trash"
+      + "silent are lost, and any later ones, unless it returns before a pod has started"
   }
 }

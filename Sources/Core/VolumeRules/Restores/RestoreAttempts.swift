@@ -1,14 +1,14 @@
 package import Basics
 import Membership
 
-/// What one leader has tried for one group of claims, from its machine's death until its pods have
-/// a node again. Only a trial shows whether a node has room, and whether the scheduler takes it.
+/// What one leader has tried for one group of claims, from its machine's death until a pod has
+/// started again. Only a trial shows whether a node has room, and whether the scheduler takes it.
 package struct RestoreAttempts: Sendable {
   /// What to try now.
   package enum Action: Equatable, Sendable {
     case restore(on: String)
-    /// The data has arrived on a node that the scheduler refuses.
-    case move(to: String)
+    /// The scheduler refuses the node that has the data, and another one has had no try.
+    case withdraw
   }
 
   /// Once each node has had a try, the pause doubles from the first to the second.
@@ -21,13 +21,13 @@ package struct RestoreAttempts: Sendable {
   /// By the names of nodes.
   private var tries: [String: Int] = [:]
   private var nextTry = Instant.zero
-  private var arrivalDeadline = Instant.zero
+  private var arrivalDeadline: Instant?
   /// The pod that the scheduler refuses after the restore, with its reason.
   package private(set) var refusal: String?
 
   package init() {}
 
-  /// The number of tries so far; 0 once the pods have a node.
+  /// The number of tries so far; 0 once the restore is final.
   package var count: Int { tries.values.reduce(0, +) }
 
   /// Returns what to try, and counts that try; nil if there is nothing to do now.
@@ -37,23 +37,21 @@ package struct RestoreAttempts: Sendable {
       self = RestoreAttempts()
       outage = index
     }
-    if restore.isUnderWay {
-      arrivalDeadline = now + Self.arrivalLimit
-      return nil
+    if let node = restore.offeringNode {
+      // An earlier leader may have begun it.
+      tries[node] = tries[node] ?? 1
+      let deadline = arrivalDeadline ?? now + Self.arrivalLimit
+      arrivalDeadline = deadline
+      guard case .refused(let pod, let reason) = restore.arrival, now >= deadline else {
+        return nil
+      }
+      refusal = "the scheduler does not place \(pod) on \(node) (\(reason))"
+      return restore.targets.contains { tries[$0] == nil } ? .withdraw : nil
     }
-    guard restore.outage == nil else {
-      guard restore.step == .restore else { return nil }
-      return choose(among: restore.targets, at: now).map { .restore(on: $0) }
-    }
-    guard tries[restore.member.name] != nil, restore.arrival != .complete else {
-      self = RestoreAttempts()
-      return nil
-    }
-    guard case .refused(let pod, let reason) = restore.arrival, now >= arrivalDeadline else {
-      return nil
-    }
-    refusal = "the scheduler does not place \(pod) on \(restore.member.name) (\(reason))"
-    return choose(among: restore.targets.filter { tries[$0] == nil }, at: now).map { .move(to: $0) }
+    arrivalDeadline = nil
+    if restore.outage == nil { self = RestoreAttempts() }
+    guard restore.step == .restore else { return nil }
+    return choose(among: restore.targets, at: now).map { .restore(on: $0) }
   }
 
   /// Shortens the pause after a try that has failed for a passing reason.

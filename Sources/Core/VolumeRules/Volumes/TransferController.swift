@@ -8,6 +8,11 @@
 //    they were. From here on, the group waits for its nodes.
 // 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
 // 6. The old directories go to the trash.
+//
+// An automatic restore gives up later writes, so it arrives only once a pod has started on its data.
+// After 4, a step from `installing` to `installing` offers that data: the labels go to the new node.
+// A second such step withdraws the offer, as when the old machine returns. Then the labels and the
+// pods go as in 3, and the group fails unless one of those pods has started meanwhile.
 
 import Basics
 import ControllerKit
@@ -23,8 +28,8 @@ struct TransferController: Controller {
   private struct Progress {
     /// The object that is being replaced.
     var replaced: PersistentVolume?
-    /// The UIDs of the pods that had a node when the label was gone.
-    var users: Set<String>?
+    /// The UIDs of the pods that had a node when the label was gone, by the index of that step.
+    var users: [UInt64: Set<String>] = [:]
     var firstSeen: Instant?
   }
 
@@ -60,6 +65,15 @@ struct TransferController: Controller {
   private func warn(of transfer: VolumeTransfer, _ pass: inout ControllerPass) {
     let target = pass.cluster.name(of: transfer.to)
     let isDown = pass.cluster.node(transfer.to).map(pass.cluster.setup.isDown) == true
+    if pass.cluster.setup.volumes.offer(of: transfer.group.id) != nil {
+      return pass.alerts.append(
+        Alert(
+          "volume-transfer", of: transfer.claim,
+          text: "\(transfer.claim) is restored on \(target), but no pod has started there yet",
+          fix: isDown
+            ? "bring \(target) back, or once it is off for certain: muster fence \(target)"
+            : "if that lasts, see why: \(pass.kubectl) describe pods -n \(transfer.namespace)"))
+    }
     let way = transfer.isRestore ? "restored on \(target)" : "moved to \(target)"
     pass.alerts.append(
       Alert(
@@ -99,11 +113,30 @@ struct TransferController: Controller {
       for transfer in members { end(transfer, because: groupProgress.problem, &pass) }
       return
     }
+    func arePodsGone(_ pass: inout ControllerPass) -> Bool {
+      let labels = members.map { PersistentVolume.labelPrefix + $0.value.volume }
+      guard !nodes.contains(where: { labels.contains(where: $0.metadata.labels.keys.contains) })
+      else { return false }
+      let areFree = bound.map {
+        endPods(of: $1, volumes[$0.value.volume], for: $0, after: groupProgress.index, &pass)
+      }
+      return !areFree.contains(false)
+    }
+    if let offer = groupProgress.offer {
+      let started = members.map { hasStartedPod(on: $0.value, &pass) }
+      if started.contains(true) { return groupProgress.step(to: .arrived, &pass) }
+      guard !started.contains(nil) else { return }
+      guard offer.problem.isEmpty else {
+        if arePodsGone(&pass) { groupProgress.step(to: .failed, &pass) }
+        return
+      }
+    }
     if let obstacle = groupProgress.obstacle(in: pass.cluster) {
       return groupProgress.fail(obstacle, &pass)
     }
+    let isInstalling = groupProgress.stage == .installing && groupProgress.offer == nil
     // Such a claim would go with its pods, and its application would get an empty one.
-    if groupProgress.stage != .installing, let deleted = bound.first(where: \.1.metadata.isEnding) {
+    if !isInstalling, let deleted = bound.first(where: \.1.metadata.isEnding) {
       return groupProgress.fail("\(deleted.1.fullName) was deleted", &pass)
     }
     let consent = DurationAnnotation.restoreAfter
@@ -112,23 +145,29 @@ struct TransferController: Controller {
     {
       return groupProgress.fail("\(claim.fullName) has lost \(consent.key)", &pass)
     }
-    if bound.count < group.size, groupProgress.stage != .installing {
+    if bound.count < group.size, !isInstalling {
       guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
       let isWhole = members.count == group.size
       return groupProgress.fail(
         isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
     }
-    if groupProgress.stage == .stopping {
-      let labels = members.map { PersistentVolume.labelPrefix + $0.value.volume }
-      guard !nodes.contains(where: { labels.contains(where: $0.metadata.labels.keys.contains) })
-      else { return }
-      let areFree = bound.map { endPods(of: $1, volumes[$0.value.volume], for: $0, &pass) }
-      guard !areFree.contains(false) else { return }
-    }
-    if pass.situation.isLeading { groupProgress.runStage(&pass) }
+    if groupProgress.stage == .stopping, !arePodsGone(&pass) { return }
+    if pass.situation.isLeading, groupProgress.offer == nil { groupProgress.runStage(&pass) }
   }
 
   // MARK: One transfer
+
+  /// Returns whether a pod has run on the restored data; nil while the pods are not known.
+  private func hasStartedPod(on transfer: VolumeTransfer, _ pass: inout ControllerPass) -> Bool? {
+    guard let pods = pass.list(ObjectQuery<Pod>(namespace: transfer.namespace)) else { return nil }
+    let target = pass.cluster.name(of: transfer.to)
+    // An older pod may have finished there before the volume left that node.
+    let saved = pass.cluster.setup.newestBackup(of: transfer.volume)?.time.rfc3339 ?? ""
+    return pods.contains { pod in
+      pod.spec.nodeName == target && pod.claims.contains(transfer.claim) && pod.hasStarted
+        && (!pod.hasFinished || pod.metadata.creationTimestamp >= saved)
+    }
+  }
 
   private func end(_ transfer: Transfer, because problem: String?, _ pass: inout ControllerPass) {
     let event = pass.cluster.setup.volumes.end(of: transfer, in: pass.cluster, problem: problem)
@@ -173,7 +212,7 @@ struct TransferController: Controller {
   ///   itself comes back at once, but cannot mount it without the label.
   private mutating func endPods(
     of claim: PersistentVolumeClaim, _ volume: PersistentVolume?, for transfer: Transfer,
-    _ pass: inout ControllerPass
+    after step: UInt64, _ pass: inout ControllerPass
   ) -> Bool {
     guard let all = pass.list(ObjectQuery<Pod>(namespace: claim.metadata.namespace)),
       all.unreadable.isEmpty
@@ -193,8 +232,8 @@ struct TransferController: Controller {
       }
     }
     let present = Set(pods.map(\.metadata.uid))
-    let first = progress[transfer.index]?.users ?? present
-    progress[transfer.index, default: Progress()].users = first
+    let first = progress[transfer.index]?.users[step] ?? present
+    progress[transfer.index, default: Progress()].users[step] = first
     return first.isDisjoint(with: present)
   }
 
@@ -220,6 +259,10 @@ struct TransferController: Controller {
         .volume(.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id)))
     }
   }
+}
+
+extension VolumeTransfer {
+  fileprivate var namespace: String { String(claim.prefix { $0 != "/" }) }
 }
 
 extension Pod {

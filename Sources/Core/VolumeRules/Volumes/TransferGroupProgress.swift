@@ -7,10 +7,12 @@ struct TransferGroupProgress {
   let stage: TransferStage
   /// Why it has failed; nil if it has not.
   let problem: String?
+  /// The offer of its data to the pods, or the withdrawal of that; nil if it has neither now.
+  let offer: TransferStep?
   private let group: UInt64
   private let transfers: [VolumeTransfer]
   /// The index at which the stage began.
-  private let index: UInt64
+  let index: UInt64
 
   init?(
     _ group: TransferGroup, _ members: [KubernetesSetup.Indexed<VolumeTransfer>],
@@ -23,6 +25,7 @@ struct TransferGroupProgress {
     self.group = group.id
     transfers = members.map(\.value)
     index = cluster.setup.volumes.steps[group.id]?.index ?? first.index
+    offer = cluster.setup.volumes.offer(of: group.id)
     problem = stage == .failed ? cluster.setup.volumes.lastStep(of: group.id)?.problem : nil
   }
 
@@ -67,14 +70,22 @@ struct TransferGroupProgress {
       isDone = false
       if let problem, stage != .installing { return fail(problem, &pass) }
     }
+    let isAutomatic = transfers.contains { $0.outage != nil }
     let next: TransferStage =
-      stage == .copying ? .stopping : stage == .stopping ? .installing : .arrived
-    if isDone { record(TransferStep(group: group, from: stage, to: next), &pass) }
+      stage == .copying ? .stopping : stage == .stopping || isAutomatic ? .installing : .arrived
+    if isDone { step(to: next, &pass) }
+  }
+
+  /// Records the next stage. A failure has the problem of the withdrawal before it.
+  func step(to next: TransferStage, _ pass: inout ControllerPass) {
+    let problem = next == .failed ? offer?.problem ?? "" : ""
+    record(TransferStep(group: group, from: stage, to: next, problem: problem), &pass)
   }
 
   private func record(_ step: TransferStep, _ pass: inout ControllerPass) {
-    pass.change(
-      "record the stage \(step.to.rawValue) for \(transfers[0].claim)",
-      .record(.volume(.advanced(step))))
+    let news =
+      step.concernsOffer
+      ? (step.problem.isEmpty ? "the offer" : "the withdrawal") : "the stage \(step.to.rawValue)"
+    pass.change("record \(news) for \(transfers[0].claim)", .record(.volume(.advanced(step))))
   }
 }

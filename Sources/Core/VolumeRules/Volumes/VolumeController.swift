@@ -66,7 +66,8 @@ struct VolumeController: Controller {
     let new = claims.filter { $0.isForMuster && volumes[$0.plannedVolume] == nil }
     let state = cluster.setup.volumes
     let usable = volumes.filter {
-      state.transfers[$0.fullName] == nil || !$0.isLost && !state.stopsPods(of: $0.fullName)
+      state.transfers[$0.fullName] == nil || state.offeringNode(of: $0.fullName) != nil
+        || !$0.isLost && !state.stopsPods(of: $0.fullName)
     }
     label(for: usable, and: new, &pass)
     warnOfDeleted(
@@ -99,10 +100,12 @@ struct VolumeController: Controller {
   ) {
     guard let nodes = pass.list(Node.all) else { return }
     var wanted: [String: Set<String>] = [:]
+    let cluster = pass.cluster
+    let state = cluster.setup.volumes
     for volume in volumes where volume.followsLabel {
-      wanted[volume.node(in: pass.cluster), default: []].insert(volume.label)
+      let offering = state.offeringNode(of: volume.fullName).map { cluster.name(of: $0) }
+      wanted[offering ?? volume.node(in: cluster), default: []].insert(volume.label)
     }
-    let state = pass.cluster.setup.volumes
     for claim in claims where claim.obstacle == nil {
       let name = claim.plannedVolume
       guard state.transfers[name] == nil, state.placements[name] == nil else { continue }

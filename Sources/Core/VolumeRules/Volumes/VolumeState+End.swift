@@ -8,6 +8,14 @@ extension VolumeState {
     return ![.copying, .failed].contains(stage(of: transfer.value.group.id))
   }
 
+  /// Returns the node on which pods may start with the data of an automatic restore that is still
+  /// under way; nil if there is none.
+  package func offeringNode(of volume: String) -> NodeID? {
+    guard let transfer = transfers[volume]?.value, transfer.outage != nil else { return nil }
+    let group = transfer.group.id
+    return offer(of: group)?.problem == "" || stage(of: group) == .arrived ? transfer.to : nil
+  }
+
   /// Returns whether a restore may have replaced some directories of a group, and not yet all.
   package func isHalfway(_ group: UInt64) -> Bool {
     stage(of: group) == .installing
@@ -17,6 +25,11 @@ extension VolumeState {
   /// Returns the step that gives a group up; nil if its fate is decided.
   package func failure(of group: UInt64, because problem: String) -> TransferStep? {
     guard let stage = stage(of: group), ![.arrived, .failed].contains(stage) else { return nil }
+    if var withdrawal = offer(of: group) {
+      guard withdrawal.problem.isEmpty else { return nil }
+      withdrawal.problem = VolumeEvent.recordable(problem)
+      return withdrawal
+    }
     let warning = isHalfway(group) ? ". Some folders may be replaced: restore the claims again" : ""
     return TransferStep(
       group: group, from: stage, to: .failed, problem: VolumeEvent.recordable(problem) + warning)

@@ -16,6 +16,10 @@ struct VolumeDeaths {
   var promises: [String: Int] = [:]
   /// For each group of such transfers, the machine that it gives up, and the version there.
   var sources: [UInt64: (machine: VolumeMachine, version: Int)] = [:]
+  /// Those groups whose data has been offered to the pods.
+  var offered: Set<UInt64> = []
+  /// Until when no pod of an application starts on restored data, and whether it gets a node.
+  var obstacles: [String: (end: Int64, isScheduled: Bool)] = [:]
 }
 
 extension VolumeWorld {
@@ -61,6 +65,11 @@ extension VolumeWorld {
     append(.failover(.down(machine.id, since: wallTime)))
     if dice.chance(percent: 15), let application = dice.pick(Array(annotated)) {
       loseNewestBackup(of: application)
+    }
+    if dice.chance(percent: 40), let application = dice.pick(Array(annotated)) {
+      deaths.obstacles[application.name] = (
+        now + Int64(dice.between(60, 300)), dice.chance(percent: 50)
+      )
     }
   }
 
@@ -117,6 +126,48 @@ extension VolumeWorld {
     }
   }
 
+  // MARK: Pods on restored data
+
+  /// Returns the transfer whose data an application is offered, or was until a withdrawal.
+  private func offer(to application: Application) -> VolumeTransfer? {
+    let transfer = cluster.setup.volumes.transfers[application.volumes[0]]?.value
+    return transfer.flatMap { cluster.setup.volumes.offer(of: $0.group.id) == nil ? nil : $0 }
+  }
+
+  /// Returns the nodes that the scheduler refuses, as for an anti-affinity.
+  func refusingNodes(for application: Application) -> [String] {
+    guard let transfer = offer(to: application), let obstacle = deaths.obstacles[application.name],
+      obstacle.end > now, !obstacle.isScheduled
+    else { return [] }
+    return [cluster.name(of: transfer.to)]
+  }
+
+  /// Returns whether a pod runs. The first one on restored data may have to wait, as for its image.
+  func mayRun(_ pod: Pod, of application: Application) -> Bool {
+    guard let transfer = offer(to: application), restores[transfer.group.id] != nil else {
+      return true
+    }
+    let waits = pod.metadata.isEnding || deaths.obstacles[application.name]?.end ?? 0 > now
+    if !waits || bug == .boundPodCounts {
+      var running = pod
+      running.status.phase = "Running"
+      kubernetes.store(running)
+    }
+    if !waits { takeEffect(transfer.group.id) }
+    return !waits
+  }
+
+  /// Checks an offer, and the failure that may follow it.
+  func noteOffer(_ step: TransferStep) {
+    if step.to == .failed, deaths.offered.contains(step.group) {
+      counts["took an offer back", default: 0] += 1
+      if restores[step.group] == nil { fail("a restore is taken back after a pod has written") }
+    }
+    guard step.problem.isEmpty, let (application, version) = restores[step.group] else { return }
+    requireAcceptedLoss(of: application, at: version, in: step.group)
+    deaths.offered.insert(step.group)
+  }
+
   // MARK: What has to hold
 
   /// Notes what `what-if` says that a machine's death costs.
@@ -132,12 +183,15 @@ extension VolumeWorld {
     }
   }
 
-  /// Checks a restore that takes effect.
+  /// Checks a restore that takes effect without a pod, or is offered to the pods.
   func requireAcceptedLoss(of application: Application, at version: Int, in group: UInt64) {
     guard let (source, versionAtStart) = deaths.sources[group] else {
       // What an operator has restored supersedes the promise.
       deaths.promises[application.name] = nil
       return
+    }
+    guard !deaths.offered.contains(group) else {
+      return fail("\(application.name) loses writes, although no pod has started on its backup")
     }
     counts["restored by itself", default: 0] += 1
     guard Member.isGone(source.name, in: cluster),

@@ -19,13 +19,13 @@ package final class VolumeWorld {
       noLastPass, optedOutHoldsBack, trialNamesNoRepository, clusterBackupIsTrusted
     // These need a world with deaths.
     case fenceLeavesPowerOn, restoresGoAlone, olderBackupWillDo, changesAreOverlooked,
-      returnIsIgnored
+      returnIsIgnored, boundPodCounts
 
     /// Whether it lies in the restores that muster begins by itself.
     package var needsDeaths: Bool {
       [
         .fenceLeavesPowerOn, .restoresGoAlone, .olderBackupWillDo, .changesAreOverlooked,
-        .returnIsIgnored,
+        .returnIsIgnored, .boundPodCounts,
       ].contains(self)
     }
   }
@@ -168,16 +168,23 @@ package final class VolumeWorld {
     }
     if case .volume(.advanced(let step)) = event {
       counts["\(step.from) to \(step.to)", default: 0] += 1
+      if step.concernsOffer || step.to == .failed { noteOffer(step) }
       if step.to == .arrived, let (application, version) = restores[step.group] {
         requireAcceptedLoss(of: application, at: version, in: step.group)
-        application.version = version
-        application.writes.removeAll { $0 > version }
+        takeEffect(step.group)
       }
     }
     if case .failover(.down(let node, _)) = event { notePromises(for: node) }
     if case .volume(.moving(let transfer)) = event { suspendBackups(for: transfer) }
     if case .volume(.placed(let placement)) = event { endTrial(with: placement) }
     return true
+  }
+
+  /// Gives up the writes that the backup of a restore lacks.
+  func takeEffect(_ group: UInt64) {
+    guard let (application, version) = restores.removeValue(forKey: group) else { return }
+    application.version = version
+    application.writes.removeAll { $0 > version }
   }
 
   // MARK: The leader
@@ -229,11 +236,12 @@ package final class VolumeWorld {
     if let stranded { write(application, on: stranded) }
     guard let pod = kubernetes.pods["shop/" + application.name] else {
       let fenced = machines.map(\.name).filter { Member.isGone($0, in: cluster) }
-      return kubernetes.schedule(application, except: fenced)
+      return kubernetes.schedule(application, except: fenced + refusingNodes(for: application))
     }
     guard let machine = machines.first(where: { $0.name == pod.spec.nodeName && $0.isInContact })
     else { return }
     if pod.metadata.isEnding, dice.chance(percent: 60) { return kubernetes.remove(pod) }
+    guard mayRun(pod, of: application) else { return }
     if let stranded {
       return fail("\(application.name) runs on \(stranded.name), and on \(machine.name)")
     }
