@@ -237,6 +237,10 @@ struct TransferPlanner: FeatureOperation {
       let backup = try choice.backup(for: volume.claim)
       let others = backup.companions + backup.bystanders
       return existing.first { others.contains($0.fullName) }?.node(in: cluster)
+    } formerNode: { volume in
+      let saved = try choice.backup(for: volume.claim).volume
+      return cluster.setup.volumes.placements[saved]?.value.node
+        ?? existing.first { $0.fullName == saved }?.node ?? choice.shape(for: volume.claim)?.node
     }
     let backups = try targets.map { try choice.backup(for: $0.0.claim) }
     // A claim that has its directory needs no other one, and neither does a trial.
@@ -289,11 +293,11 @@ struct TransferPlanner: FeatureOperation {
   }
 
   /// Without `--node`, a volume stays on its node if that is up. The others go to one node.
+  /// - Parameter formerNode: returns where the volume was whose backup another one gets.
   private func targets(
-    for change: VolumeChange, _ check: TransferCheck, node: (PersistentVolume) throws -> String?
-  ) async throws
-    -> [(PersistentVolume, Member)]
-  {
+    for change: VolumeChange, _ check: TransferCheck, node: (PersistentVolume) throws -> String?,
+    formerNode: (PersistentVolume) throws -> String?
+  ) async throws -> [(PersistentVolume, Member)] {
     let cluster = check.cluster
     let groups = try Dictionary(grouping: check.volumes) { volume in
       let home = Member.named(try node(volume), in: cluster)
@@ -306,10 +310,19 @@ struct TransferPlanner: FeatureOperation {
       for volume in volumes where volume.node(in: cluster) != chosen {
         try own.requireAbandoned(volume)
       }
-      let target =
-        try name.map { try own.target(named: $0, isForced: change.isForced) }
-        ?? own.bestTarget(isForced: change.isForced)
-      targets += volumes.map { ($0, target) }
+      if let name {
+        let target = try own.target(named: name, isForced: change.isForced)
+        targets += volumes.map { ($0, target) }
+        continue
+      }
+      // The claims of one pod were on one node.
+      let byFormerNode = try Dictionary(grouping: volumes, by: formerNode)
+      for (former, volumes) in byFormerNode {
+        let part =
+          byFormerNode.count == 1 ? own : try await self.check(volumes.map(\.claim), in: cluster)
+        let target = try part.target(formerlyOn: former, isForced: change.isForced)
+        targets += volumes.map { ($0, target) }
+      }
     }
     return targets.sorted { $0.0.claim < $1.0.claim }
   }

@@ -316,6 +316,41 @@ extension ControllerCase {
     }
   }
 
+  @Test("Without a pod, a restore takes the former node if that takes pods, and chooses no other")
+  func withoutPod() throws {
+    func target(formerlyOn former: String?) throws -> String? {
+      let check = try TransferCheck(
+        claims: ["shop/c"], in: bench.host.cluster(),
+        volumes: bench.api.objects(PersistentVolume.all), nodes: bench.api.objects(Node.all),
+        pods: bench.api.objects(Pod.all))
+      return (try? check.target(formerlyOn: former, isForced: false))?.name
+    }
+    try bench.api.edit(Node.self, "n1") { $0.add(Taint(key: "dedicated", effect: "NoSchedule")) }
+    #expect(try target(formerlyOn: "n3") == "n3")
+    for former in [nil, "n1", "n9"] { #expect(try target(formerlyOn: former) == nil) }
+    try bench.addUser("db", of: "c")
+    #expect(try target(formerlyOn: "n1") == "n2")
+  }
+
+  @Test("A pod that cannot run where its volume is gets an alert with the move, unless that passes")
+  func strandedPod() async throws {
+    let bench = try ControllerBench(.volumes)
+    try bench.addVolume("c")
+    try bench.api.edit(Node.self, "n1") { $0.add(Taint(key: "dedicated", effect: "NoSchedule")) }
+    var pod = Pod(named: "db", in: "shop")
+    pod.spec.mount(claim: "c")
+    let message = "1 node(s) didn't match PersistentVolume's node affinity"
+    pod.status.conditions = [ObjectCondition(type: "PodScheduled", message: message)]
+    pod.status.conditions[0].reason = "Unschedulable"
+    try bench.api.put(pod)
+    bench.start()
+    try await bench.waitForAlert(with: "the pod shop/db cannot run on n2, which has shop/c")
+    #expect(bench.group.alerts.map(\.fix) == ["muster volume move shop/c n3"])
+    try bench.api.edit(Node.self, "n2") { $0.spec.unschedulable = true }
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+  }
+
   @Test("A transfer is refused if its pods would not come back, or its old node may still write")
   func checks() throws {
     func obstacle(_ claims: [String], _ ask: (TransferCheck) throws -> Void) throws -> String {

@@ -7,6 +7,8 @@ package struct ClaimShape: Codable, Equatable, Sendable {
   package var accessModes: [String]
   /// The reclaim policy of the claim's volume.
   package var reclaimPolicy: String
+  /// The node of that volume; nil if the backup does not say it.
+  package var node: String?
   package var labels: [String: String] = [:]
   package var annotations: [String: String] = [:]
 

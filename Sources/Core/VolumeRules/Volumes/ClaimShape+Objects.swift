@@ -17,6 +17,7 @@ extension ClaimShape {
       storageClass: volume.spec.storageClassName,
       accessModes: claim?.spec.accessModes ?? volume.spec.accessModes,
       reclaimPolicy: volume.spec.persistentVolumeReclaimPolicy)
+    node = volume.node
     guard let metadata = claim?.metadata else { return }
     labels = Self.limited(metadata.labels)
     let durations = [DurationAnnotation.backupEvery, .restoreAfter].filter { annotation in

@@ -136,6 +136,26 @@ package struct TransferCheck: Sendable {
     throw first ?? Obstacle(description: "no other node runs pods. Add one: muster add-node")
   }
 
+  /// Returns the node for a restore whose command names none. Only a pod says where its volume is of
+  /// use. Without one, that is the former node or the only one, if it takes any pod.
+  package func target(formerlyOn former: String?, isForced: Bool) throws(Obstacle) -> Member {
+    let used = Set(pods.flatMap(\.claims))
+    guard let unused = volumes.first(where: { !used.contains($0.claim) }) else {
+      return try bestTarget(isForced: isForced)
+    }
+    let present = candidates(except: nil).filter {
+      Member.named($0, in: cluster).map(cluster.setup.isDown) == false
+    }
+    let name = present.count == 1 ? present[0] : present.first { $0 == former }
+    guard let name, let node = nodes.first(where: { $0.fullName == name }), Pod().accepts(node)
+    else {
+      throw Obstacle(
+        description: "no pod uses \(unused.claim) now, so muster does not know where it is needed. "
+          + "Add --node NODE, with a node on which its pods can run: muster nodes")
+    }
+    return try target(named: name, isForced: isForced)
+  }
+
   /// Returns all nodes that can take these volumes, in the order of `bestTarget`.
   func targets(except excluded: String) -> [Member] {
     candidates(except: excluded).compactMap { try? target(named: $0, isForced: false) }

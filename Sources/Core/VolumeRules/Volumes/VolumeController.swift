@@ -23,8 +23,9 @@ struct VolumeController: Controller {
   private static let probeInterval = Duration.seconds(20)
 
   let name = "volumes"
+  private var stranded = StrandedPods()
 
-  func plan(_ pass: inout ControllerPass) {
+  mutating func plan(_ pass: inout ControllerPass) {
     guard pass.cluster.setup.hasHadAddOns else { return }
     let isOn = pass.cluster.setup.has(.storage)
     pass.keep(StorageClass.self, named: "hostpath", if: isOn) { storageClass in
@@ -60,6 +61,7 @@ struct VolumeController: Controller {
     }
     warnOfLost(resting, &pass)
     warnOfArbiters(with: volumes, &pass)
+    stranded.warn(among: resting, &pass)
 
     guard let claims = isOn ? pass.list(PersistentVolumeClaim.all) : ObjectList() else { return }
     // A claim may be bound a moment before the cache has its volume.
