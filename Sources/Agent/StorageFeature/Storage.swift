@@ -1,5 +1,4 @@
 import AgentAPI
-import Logging
 package import NodeKit
 import Platform
 import Projections
@@ -17,24 +16,13 @@ package struct Storage: AgentFeature {
     switch lifetime {
     case .controlPlane:
       [VolumeRestorer(agent), AutomaticRestorer(agent), StrayKeeper(agent: agent)]
-    case .components(let components):
+    case .components:
       [
         CopyKeeper(agent: agent),
-        TrashKeeper(
-          directories: directories, ages: TrashAges(agent.directory),
-          givesWay: { await trashGivesWay(components) }),
+        TrashKeeper(directories: directories, ages: TrashAges(agent.directory)),
       ]
     case .worker, .noComponents: []
     }
-  }
-
-  /// Asks the cluster, since a worker follows a setting that restarts nothing a minute late. The
-  /// full disk may be why the cluster does not answer.
-  private func trashGivesWay(_ components: any ComponentAccess) async -> Bool {
-    do { _ = try await agent.refreshSettings() } catch {
-      agent.logger.debug("the last known value of trash-gives-way counts: \(error)")
-    }
-    return await components.trashGivesWay
   }
 
   package func routes<Server: RouteServer>(on server: Server) -> [Server.Served] {

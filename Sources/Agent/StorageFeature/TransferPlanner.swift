@@ -53,15 +53,14 @@ struct TransferPlanner: FeatureOperation {
       guard let target = check.cluster.node(id) else { continue }
       let inventory = try await requireRoom(for: own, on: target, isForced: change.isForced)
       let keepsTrash =
-        !check.cluster.setup[\.trashGivesWay]
-        || inventory.roomBesideTrash.map { Self.lack(for: own, in: $0) == nil } ?? true
+        inventory.roomBesideTrash.map { Self.lack(for: own, in: $0) == nil } ?? true
       for (place, plan) in plans.enumerated() where plan.transfer.to == id {
         plans[place].transfer.keepsReserve = !change.isForced
         if plan.replacesFolder {
           plans[place].sentence +=
             keepsTrash
             ? "\nthe present folder goes to the trash"
-            : "\nwarning: the present folder may be deleted for good at once, since the disk of "
+            : "\nwarning: the present folder may be deleted for good early, since the disk of "
               + "\(target.name) would be too full to keep it. Make room there first"
         }
         if plan.transfer.isRestore, inventory.links.contains(plan.transfer.volume) {

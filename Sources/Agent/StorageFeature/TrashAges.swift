@@ -40,6 +40,11 @@ struct TrashAges: Sendable {
     ages[entry.path] == Self.retention
   }
 
+  /// Returns whether a directory is on its first day there. One that is not counted yet is new.
+  func isNew(_ entry: VolumeDirectories.TrashEntry) -> Bool {
+    ages[entry.path] ?? .zero < .seconds(86_400)
+  }
+
   /// Stores the ages for the next start, if their hours have changed.
   mutating func save() async throws {
     let seconds = ages.mapValues(\.wholeSeconds)

@@ -8,23 +8,20 @@ import Projections
 import Volumes
 
 /// Deletes the volumes that have been in the trash for long enough. If the trash takes room that
-/// the disk lacks, its oldest volumes give way, or else an alert names it.
+/// the disk lacks, its oldest volumes give way, or else an alert names it. On its first day, a
+/// volume gives way only to keep pods from being evicted.
 struct TrashKeeper: Keeper {
   let condition: ConditionID = "trash"
   let duty = "tidy the folders of the volumes"
   let longestPass = Duration.seconds(3600)
   let directories: VolumeDirectories
   var ages: TrashAges
-  /// Returns the setting `trash-gives-way`. It is asked before each deletion.
-  let givesWay: @Sendable () async -> Bool
   var state = State()
 
   private static let lookInterval = Duration.seconds(10)
   private static let sweepInterval = Duration.seconds(3600)
   /// After a restore, the leader needs this long to take volumes back out of the trash.
   private static let startDelay = Duration.seconds(600)
-  /// A trash below this percentage of the disk is not worth a word, nor the loss of its volumes.
-  private static let notablePercent: Int64 = 1
 
   /// The parts of a pass. One that fails holds up no other.
   private enum Step: CaseIterable { case secure, removeLeftovers, expire, giveWay, warn, saveAges }
@@ -59,7 +56,7 @@ struct TrashKeeper: Keeper {
       case .expire: if sweeps { try await expire(at: now) }
       case .giveWay: if now >= state.givesWayFrom ?? now { try await giveWay(pass) }
       case .warn:
-        guard let disk = try await crowdedDisk(for: .volume) else { return }
+        guard let disk = try await crowdedDisk(for: .volume)?.disk else { return }
         pass.report(warning(about: disk, on: pass.node))
       case .saveAges: try await ages.save()
       }
@@ -77,14 +74,11 @@ struct TrashKeeper: Keeper {
 
   private mutating func giveWay(_ pass: KeeperPass) async throws {
     // A copy for backups goes first, since it can be made again.
-    if try await crowdedDisk(for: .trash) != nil, await givesWay(),
-      try await PersistentCopies(directories).giveWay()
+    if try await crowdedDisk(for: .trash) != nil, try await PersistentCopies(directories).giveWay()
     {
       return
     }
-    while try await crowdedDisk(for: .trash) != nil, await givesWay(),
-      let oldest = state.measured.entries.min(by: { $0.deleted < $1.deleted })
-    {
+    while let space = try await crowdedDisk(for: .trash), let oldest = nextToLeave(space) {
       if !directories.isHalfDeleted(oldest) {
         try await recordDeletion(pass)
         state.unrecorded = oldest
@@ -92,6 +86,12 @@ struct TrashKeeper: Keeper {
       try await directories.delete(oldest)
     }
     try await recordDeletion(pass)
+  }
+
+  private func nextToLeave(_ space: DiskBudget) -> VolumeDirectories.TrashEntry? {
+    let entries = state.measured.entries.sorted { $0.deleted < $1.deleted }
+    return entries.first { directories.isHalfDeleted($0) || !ages.isNew($0) }
+      ?? (space.isNearEviction ? entries.first : nil)
   }
 
   /// It follows the deletion, since a full disk may have no room for the record before.
@@ -105,8 +105,9 @@ struct TrashKeeper: Keeper {
     state.unrecorded = nil
   }
 
-  /// Returns the disk if it lacks the room for a use, and the trash takes a notable part of that.
-  private mutating func crowdedDisk(for use: DiskBudget.Use) async throws -> DiskSpace? {
+  /// Returns the disk if it lacks the room for a use, and the trash takes more than a margin of
+  /// that. A smaller trash is not worth a word, nor the loss of its volumes.
+  private mutating func crowdedDisk(for use: DiskBudget.Use) async throws -> DiskBudget? {
     guard try await LocalMachine.status(of: directories.trash) != nil else { return nil }
     let space = try await directories.space()
     guard space.isFull(for: use) else { return nil }
@@ -116,9 +117,9 @@ struct TrashKeeper: Keeper {
     }
     let room = space.room(for: use)
     let size = state.measured.size
-    let takesBytes = size.bytes > Int64(space.disk.size) / 100 * Self.notablePercent
-    let takesInodes = size.inodes > Int64(space.disk.inodes) / 100 * Self.notablePercent
-    return room.bytes == 0 && takesBytes || room.inodes == 0 && takesInodes ? space.disk : nil
+    let takesBytes = size.bytes > space.margin.bytes
+    let takesInodes = size.inodes > space.margin.inodes
+    return room.bytes == 0 && takesBytes || room.inodes == 0 && takesInodes ? space : nil
   }
 
   private func warning(about disk: DiskSpace, on node: String) -> Alert {

@@ -32,7 +32,6 @@ extension Supervisor {
     records.awaitsSettings = nil
     settingsProblem = nil
     settingsVersion = settings.version
-    trashGivesWay = settings.trashGivesWay ?? false
     wake()
     try saveRecords()
   }

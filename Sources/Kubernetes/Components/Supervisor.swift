@@ -45,8 +45,6 @@ package actor Supervisor {
   private var takeoverFailure: Failure?
   /// The version of the settings in the records, and why none are known yet.
   var settingsVersion: [UInt64] = []
-  /// The setting `trash-gives-way`; false until a leader has confirmed it.
-  package internal(set) var trashGivesWay: Bool = false
   var settingsProblem: String?
 
   /// The number of finished rounds.

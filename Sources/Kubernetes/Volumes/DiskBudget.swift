@@ -4,8 +4,8 @@ package import Platform
 /// How much of the volumes' disk muster may take, in bytes and in inodes. Transfers, the trash and
 /// the copies for backups all go by it.
 package struct DiskBudget: Sendable {
-  /// What takes the room. Each leaves this percentage of the disk free beyond the reserve, so a
-  /// copy goes before the trash does.
+  /// What takes the room. Each leaves this many margins free beyond the reserve, so a copy goes
+  /// before the trash does.
   package enum Use: Int, Sendable {
     case volume = 0
     case trash = 1
@@ -15,21 +15,33 @@ package struct DiskBudget: Sendable {
 
   /// The kubelet begins to evict pods when this percentage of its inodes is free.
   private static let inodeEvictionPercent = 5
-  /// The reserve of a disk that the kubelet does not use.
-  private static let ownDiskPercent = 2
+  /// The reserve of a disk that the kubelet does not use, in margins.
+  private static let ownDiskMargins = 2
+  /// A large disk fills no faster than a small one.
+  private static let largestMargin = 512 << 20
 
   package let disk: DiskSpace
   /// Whether the kubelet or the datastore uses the disk too.
   let isShared: Bool
 
+  /// The step from one threshold to the next: a hundredth of the disk, with a cap on its bytes.
+  package var margin: DiskAmount {
+    DiskAmount(
+      bytes: Int64(min(disk.size / 100, Self.largestMargin)), inodes: Int64(disk.inodes / 100))
+  }
+
+  /// Whether the kubelet is about to evict pods.
+  package var isNearEviction: Bool { isShared && isFull(for: .volume) }
+
   /// Returns what has to stay free.
   func reserve(for use: Use) -> DiskAmount {
-    func part(of all: Int, evictingAt percent: Int) -> Int64 {
-      Int64(all / 100 * ((isShared ? percent + 1 : Self.ownDiskPercent) + use.rawValue))
+    let margins = Int64((isShared ? 1 : Self.ownDiskMargins) + use.rawValue)
+    func ofKubelet(_ percent: Int, of all: Int) -> Int64 {
+      isShared ? Int64(all / 100 * percent) : 0
     }
     return DiskAmount(
-      bytes: part(of: disk.size, evictingAt: VolumeDirectories.evictionPercent),
-      inodes: part(of: disk.inodes, evictingAt: Self.inodeEvictionPercent))
+      bytes: ofKubelet(VolumeDirectories.evictionPercent, of: disk.size) + margins * margin.bytes,
+      inodes: ofKubelet(Self.inodeEvictionPercent, of: disk.inodes) + margins * margin.inodes)
   }
 
   /// Returns what is free beyond that.

@@ -13,7 +13,7 @@ extension VolumeDirectories {
   /// The kubelet begins to evict pods when this percentage of its disk is free.
   package static let evictionPercent: Int = 15
 
-  /// A disk gets much less than a hundredth fuller in this time.
+  /// A disk gets fuller by less than its margin in this time.
   private static let reserveLookInterval = Duration.milliseconds(200)
 
   /// Has what jobs need while they run. What no job uses is left over.

@@ -26,7 +26,6 @@ package struct NodeSettings: Codable, Equatable, Sendable {
   package var turn: RolloutStep?
   /// The cluster's `ProgramSet`.
   package var programs: String?
-  package var trashGivesWay: Bool?
   /// The settings `version.NAME`, by their names.
   package var versions: [String: String]?
 
@@ -38,7 +37,6 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     version = [cluster.incarnation, setup.index]
     isRecorded = setup.since != nil
     programs = setup.programs?.description
-    trashGivesWay = setup[\.trashGivesWay]
     versions = Pin.allCases.reduce(into: [String: String]()) {
       $0[$1.rawValue] = $1.chosen(in: setup)
     }

@@ -20,8 +20,6 @@ package protocol ComponentAccess: Sendable {
   var imageImporter: (any ImageImporter)? { get async }
   /// By the keys of their settings; nil while those are not known.
   var wantedTarballs: [String: Tarball]? { get async }
-  /// The last known value of the setting `trash-gives-way`.
-  var trashGivesWay: Bool { get async }
   /// The id of kube-proxy's process; nil while a restart would not have it write its rules.
   var kubeProxyProcess: Int32? { get async }
 

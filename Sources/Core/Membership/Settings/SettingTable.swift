@@ -34,10 +34,6 @@ package struct SettingTable: Sendable {
   package let storage = SettingRow(
     "hostpath-storage", .onOff, default: "on",
     help: "whether claims get folders on the nodes as volumes", page: "Tasks/Volumes.md")
-  package let trashGivesWay = SettingRow(
-    "trash-gives-way", .onOff, default: "on",
-    help: "whether deleted volumes leave the trash early when their disk is nearly full",
-    page: "Tasks/Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, default: "off", help: "whether Traefik serves Ingresses",
     page: "Tasks/Ingress.md")
@@ -210,7 +206,7 @@ extension SettingTable {
   /// get it, since a node of the last release still follows it during an upgrade.
   package static let removed: [String: [Component]] = [
     "dns.skip-wildcards": [.kubelet], "ingress.ranks": [], "limit-pods": [.kubelet],
-    "save-memory": [.apiserver],
+    "save-memory": [.apiserver], "trash-gives-way": [],
   ]
 
   /// The rows of the `Policy`. They need no rollout.

@@ -48,6 +48,19 @@ struct PersistentCopyTests {
     }
   }
 
+  @Test("A few GB above the kubelet's threshold are room, however large the disk is")
+  func largeDisk() throws {
+    var disk = try SystemAccess().space(at: "/")
+    disk.size = 4_000_000_000_000
+    disk.inodes = 0
+    disk.free = 603_000_000_000
+    #expect(!DiskBudget(disk: disk, isShared: true).isFull(for: .idleCopy))
+    disk.free = 600_100_000_000
+    #expect(DiskBudget(disk: disk, isShared: true).isNearEviction)
+    disk.free = 0
+    #expect(!DiskBudget(disk: disk, isShared: false).isNearEviction)
+  }
+
   @Test("Something else has written to it: it is not trusted")
   func foreignWrite() async throws {
     try await FakeNode.with { node in

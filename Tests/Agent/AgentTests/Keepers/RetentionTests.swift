@@ -10,11 +10,9 @@ import Volumes
 
 @Suite("When the trash and the history lose data", .timeLimit(.minutes(5)))
 struct RetentionTests {
-  private func bench(_ node: FakeNode, givesWay: Bool) -> KeeperBench {
-    node.machine.isCrowded.replace(by: true)
+  private func bench(_ node: FakeNode) -> KeeperBench {
     let keeper = TrashKeeper(
-      directories: VolumeDirectories(node.directory), ages: TrashAges(node.directory),
-      givesWay: { givesWay })
+      directories: VolumeDirectories(node.directory), ages: TrashAges(node.directory))
     return KeeperBench([keeper], clock: node.machine.clock)
   }
 
@@ -30,20 +28,19 @@ struct RetentionTests {
       try node.addWork(for: "Storage")
       node.machine.clock.error.replace(by: .seconds(error * 86_400))
       for day in 1...7 {
-        await KeeperLaws.settle(bench(node, givesWay: false), rounds: 25)
+        await KeeperLaws.settle(bench(node), rounds: 25)
         let left = try await trash(node)
         #expect(left == (day < 7 ? ["pvc-3", "pvc-4"] : []))
       }
     }
   }
 
-  @Test(
-    "A trash that fills the disk is named. Its oldest volumes leave on record, but not at once",
-    arguments: [true, false])
-  func fullDisk(givesWay: Bool) async throws {
+  @Test("A trash that fills the disk is named. Its oldest volumes leave on record, but not at once")
+  func fullDisk() async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
-      let bench = bench(node, givesWay: givesWay)
+      node.machine.isCrowded.replace(by: true)
+      let bench = bench(node)
       await bench.pass(.seconds(500))
       #expect(
         bench.board.alerts.map { $0.fix.hasSuffix("rm -r \(node.directory.volumes)/trash") } == [
@@ -51,10 +48,24 @@ struct RetentionTests {
         ])
       await bench.pass(.seconds(200))
       let left = try await trash(node)
-      #expect(left.count == (givesWay ? 1 : 3) && bench.alerts.isEmpty == givesWay)
+      #expect(left.count == 1 && bench.alerts.isEmpty)
       let record = node.machine.text(of: VolumeDirectories(node.directory).record).split(
         separator: "\n")
-      #expect(record.map { $0.suffix(5) } == (givesWay ? ["pvc-2", "pvc-3"] : []))
+      #expect(record.map { $0.suffix(5) } == ["pvc-2", "pvc-3"])
+    }
+  }
+
+  @Test("No volume leaves on its first day while no pod is about to be evicted")
+  func firstDay() async throws {
+    try await FakeNode.with { node in
+      try node.addWork(for: "Storage")
+      node.machine.isCrowded.replace(by: true)
+      node.machine.freeBytes.replace(by: 33 << 19)
+      let bench = bench(node)
+      await KeeperLaws.settle(bench, rounds: 20)
+      #expect(try await trash(node) == ["pvc-3", "pvc-4"])
+      await KeeperLaws.settle(bench, rounds: 8)
+      #expect(try await trash(node) == [])
     }
   }
 

@@ -17,7 +17,6 @@ final class FakeComponents: ComponentAccess {
   let readiness = VersionSignal()
   let prerequisites = Prerequisites()
   let imageImporter: (any ImageImporter)?
-  let trashGivesWay = true
   let triesNetwork = Shared(false)
   /// The id of kube-proxy's process, which grows with each restart.
   let kubeProxy = Shared<Int32?>(1)

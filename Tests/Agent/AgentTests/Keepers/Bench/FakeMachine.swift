@@ -30,6 +30,8 @@ final class FakeMachine: MachineAccess {
   let facts = Shared<[String: String]>([:])
   /// Whether the disk has enough room only with at most one volume in its trash.
   let isCrowded = Shared(false)
+  /// The free bytes of a crowded disk, whatever its trash has.
+  let freeBytes = Shared<Int?>(nil)
   /// Of a million.
   let freeInodes = Shared(900_000)
   let calls = Shared<[Call]>([])
@@ -117,7 +119,7 @@ final class FakeMachine: MachineAccess {
     var disk = try SystemAccess().space(at: base)
     let trashed = try PathReader.names(in: base + "/data-volumes/trash").count
     disk.size = isCrowded.value ? 100 << 20 : 100 << 30
-    disk.free = isCrowded.value ? (21 - 3 * trashed) << 20 : 90 << 30
+    disk.free = isCrowded.value ? freeBytes.value ?? (21 - 3 * trashed) << 20 : 90 << 30
     disk.inodes = 1_000_000
     disk.freeInodes = freeInodes.value
     return disk
