@@ -25,6 +25,11 @@ package struct EarlierDeletions: Sendable {
     for row in try query.run(on: archive).changes.reversed() where row.position < deletion.position
     {
       let change = row.change
+      if isMarkOfUninstall(change), time <= change.time + Self.gap {
+        before = row.position.previous
+        time = change.time
+        continue
+      }
       // An earlier moment would lack what was made or edited since.
       guard [.deleting, .deleted].contains(change.action),
         time <= change.time + Self.gap
@@ -35,6 +40,13 @@ package struct EarlierDeletions: Sendable {
       before = row.position.previous
       time = change.time
     }
+  }
+
+  /// Helm notes an uninstall in the release's Secret before it deletes anything. A release that
+  /// came back with that note could be neither upgraded nor installed.
+  private func isMarkOfUninstall(_ change: ObjectChange) -> Bool {
+    change.action == .changed && change.key.isSecret && keys.contains(change.key)
+      && change.key.parts.name.hasPrefix("sh.helm.release.")
   }
 
   /// Whether the application would come back without its data, were these left out.

@@ -19,6 +19,22 @@ package struct EditUndo: Sendable {
       + names.map { "/" + percentEncoded($0) }.joined()
   }
 
+  /// Returns an object whose fields belong to those who had them in an earlier version; nil if they
+  /// do so already, or nobody applies it. An update gives the fields that it changes to its sender, and the next
+  /// server-side apply of Helm or of another tool would conflict with that.
+  package static func withManagers(of past: JSONValue, _ present: JSONValue) -> JSONValue? {
+    let before = past["metadata"]["managedFields"].elements
+    let now = present["metadata"]["managedFields"].elements
+    func isOfStatus(_ entry: JSONValue) -> Bool { entry["subresource"].text == "status" }
+    let wanted = before.filter { !isOfStatus($0) }
+    guard wanted.contains(where: { $0["operation"].text == "Apply" }),
+      wanted != now.filter({ !isOfStatus($0) })
+    else { return nil }
+    var object = present
+    object["metadata"]["managedFields"] = .array(wanted + now.filter(isOfStatus))
+    return object
+  }
+
   /// The status, and the metadata except labels and annotations, stay as they are.
   package init(from present: JSONValue, to past: JSONValue) {
     var metadata = present["metadata"].fields

@@ -32,6 +32,9 @@ package struct UndoPlan: Sendable {
   package private(set) var missing: [ObjectKey: String] = [:]
   /// The objects that were created again. They stay as they are.
   package private(set) var replaced: [ObjectKey] = []
+  /// The objects of the whole cluster that went after those of a namespace, and may be of no
+  /// concern to it. They stay deleted.
+  package private(set) var outside: [ObjectKey] = []
   /// muster's volumes among `keys`, each with the node that its object names.
   package var volumes: [String: String] = [:]
 
@@ -77,6 +80,9 @@ package struct UndoPlan: Sendable {
     for key in waiting where key == root || !endsWithPod(key, of: remadePods) {
       missing[key] = absenceReason(of: key)
     }
+    if root.parts.resource == "namespaces", !onlyClaims {
+      outside = facts.then.keys.filter(isLeftOutside).sorted()
+    }
     if let reason = missing[root] {
       throw Failure("\(root.arguments) cannot come back: \(reason)", .refused)
     }
@@ -89,6 +95,7 @@ package struct UndoPlan: Sendable {
     for (key, object) in facts.then where object?.isEnding != true || key.isClaim {
       for owner in object?.owners ?? [] { dependents[owner.uid, default: []].append(key) }
       for holder in holders(of: key) { contents[holder, default: []].append(key) }
+      if let home = releaseNamespace(of: key, object) { contents[home, default: []].append(key) }
     }
     var found: Set = [root]
     var open = [root]
@@ -101,6 +108,24 @@ package struct UndoPlan: Sendable {
       open += next.filter { found.insert($0).inserted }
     }
     return found.sorted()
+  }
+
+  /// Returns the namespace of the Helm release to which an object of the whole cluster belongs. A
+  /// namespace or a definition has a content, and a volume has data, so each needs its own undo.
+  private static func releaseNamespace(of key: ObjectKey, _ object: StoredObject?) -> ObjectKey? {
+    let parts = key.parts
+    guard parts.namespace.isEmpty,
+      !["namespaces", "persistentvolumes", ObjectKey.definitions].contains(parts.resource),
+      let name = object?.metadata.annotations?["meta.helm.sh/release-namespace"]
+    else { return nil }
+    return ObjectKey("namespaces", named: name)
+  }
+
+  private func isLeftOutside(_ key: ObjectKey) -> Bool {
+    let parts = key.parts
+    let isPassing = ["persistentvolumes", "certificatesigningrequests"].contains(parts.resource)
+    return parts.namespace.isEmpty && !exists(key) && missing[key] == nil && !isRemade(key)
+      && !isPassing && facts.then[key]??.owners.isEmpty == true
   }
 
   /// The namespace and the definition that an object cannot be without.
@@ -277,6 +302,8 @@ package struct UndoPlan: Sendable {
 }
 
 extension UndoPlan {
+  private static let outsideLimit = 20
+
   /// What it does, and what it cannot do.
   package var lines: [String] {
     var lines: [String] = []
@@ -291,6 +318,13 @@ extension UndoPlan {
     }
     if !replaced.isEmpty {
       lines.append("These were made anew, and stay: \(shortList(replaced.map(\.description))).")
+    }
+    if !outside.isEmpty {
+      lines.append("These belong to no namespace, and stay deleted. To bring one back:")
+      lines += outside.prefix(Self.outsideLimit).map { "  muster undo \($0.arguments)" }
+    }
+    if outside.count > Self.outsideLimit {
+      lines.append("  and \(outside.count - Self.outsideLimit) more; see: muster history")
     }
     if !missing.isEmpty { lines.append("These cannot come back:") }
     lines += missing.sorted { $0.key < $1.key }.map { "  \($0.key): \($0.value)" }

@@ -17,10 +17,13 @@ package struct UndoTarget: Sendable {
   /// What was deleted from a namespace just before `then`, and so does not come back.
   package private(set) var leftOut: EarlierDeletions?
 
-  /// - Parameter moment: nil for the one before the last deletion or edit.
-  /// - Parameter option: what commands need to find this node.
+  /// - Parameters:
+  ///   - moment: nil for the one before the last deletion or edit.
+  ///   - option: what commands need to find this node.
+  ///   - skipsLast: whether the object's last change is known to be no edit.
   package init(
-    _ key: ObjectKey, at moment: ArchivePosition?, of archive: ArchiveReader, option: String = ""
+    _ key: ObjectKey, at moment: ArchivePosition?, of archive: ArchiveReader, option: String = "",
+    skipsLast: Bool = false
   ) throws {
     guard let now = archive.catalog.runs.last?.end else {
       throw Failure("the archive is empty", .refused)
@@ -30,8 +33,8 @@ package struct UndoTarget: Sendable {
     query.resource = key.parts.resource
     query.name = key.parts.name
     query.namespace = key.parts.namespace
-    query.limit = 3
-    let changes = try query.run(on: archive).changes
+    query.limit = skipsLast ? 4 : 3
+    let changes = Array(try query.run(on: archive).changes.dropLast(skipsLast ? 1 : 0))
     self.key = key
     present = try archive.object(key, at: now)
     if let moment {

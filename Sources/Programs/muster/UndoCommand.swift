@@ -42,8 +42,11 @@ struct UndoCommand: AsyncParsableCommand {
 
   /// So that the plan fits into one event.
   private static let sizeLimit = 240 << 10
+  private static let writeAttempts = 10
 
-  func run() async throws {
+  func run() async throws { try await undo(skipsLast: false) }
+
+  private func undo(skipsLast: Bool) async throws {
     let (typed, name) = try ObjectName.single(words)
     let directory = agent.directory
     let (target, plan, isEdit) = try await NodeArchive.read(directory) { archive in
@@ -54,14 +57,16 @@ struct UndoCommand: AsyncParsableCommand {
       let key = try reader.key(
         of: try typed.resource(in: reader), named: name, in: scope.namespace ?? "default")
       let target = try UndoTarget(
-        key, at: try at.map(archive.position), of: reader, option: directory.option)
+        key, at: try at.map(archive.position), of: reader, option: directory.option,
+        skipsLast: skipsLast)
       let isEdit =
         target.present != nil && [nil, .changed].contains(target.change?.action)
         && (at == nil || key.parts.resource != "namespaces")
       let survey = try UndoSurvey(agent, reader, target)
       return (target, try await survey.plan(onlyClaims: isEdit), isEdit)
     }
-    if isEdit { try await revert(target, claims: plan) } else { try await bringBack(target, plan) }
+    guard isEdit else { return try await bringBack(target, plan) }
+    try await revert(target, claims: plan, maySkip: at == nil && !skipsLast)
   }
 
   /// Shows a plan, and returns whether to carry it out.
@@ -153,8 +158,11 @@ struct UndoCommand: AsyncParsableCommand {
     }
   }
 
-  /// - Parameter claims: those that the edit has taken away. They come back first.
-  private func revert(_ target: UndoTarget, claims: UndoPlan) async throws {
+  /// - Parameters:
+  ///   - claims: those that the edit has taken away. They come back first.
+  ///   - maySkip: whether it goes on to the change before, if this one has edited no field. The
+  ///     last write of an undo is such a change.
+  private func revert(_ target: UndoTarget, claims: UndoPlan, maySkip: Bool) async throws {
     let name = target.key.arguments
     let decoder = try ObjectDecoder(agent.directory)
     guard let past = try await decoder.decode([target.past]).first ?? nil else {
@@ -170,6 +178,7 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let edit = EditUndo(from: present, to: past)
     guard !edit.changes.isEmpty else {
+      if maySkip, claims.lines.isEmpty { return try await undo(skipsLast: true) }
       Terminal.out("\(escapedForDisplay(name)) is as it was then.\n")
       if !claims.lines.isEmpty { try await bringBack(target, claims) }
       return
@@ -188,6 +197,7 @@ struct UndoCommand: AsyncParsableCommand {
     guard try confirm(target, lines + claims.lines) else { return }
     if !claims.keys.isEmpty || !reason.isEmpty { try await carryOut(event(for: target, claims)) }
     try await replace(at: path, with: past, as: edit, kubectl)
+    try await returnFields(at: path, toManagersOf: past, kubectl)
     try await awaitVolumes(of: claims)
     Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
     try requireWhole(claims)
@@ -205,5 +215,26 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
+  }
+
+  /// It takes a write of its own, which may meet a controller's write of the status.
+  private func returnFields(at path: String, toManagersOf past: JSONValue, _ kubectl: LiveKubectl)
+    async throws
+  {
+    var problem = ""
+    for _ in 1...Self.writeAttempts {
+      do {
+        let present = try await kubectl.json(["get", "--raw", path])
+        guard let object = EditUndo.withManagers(of: past, present) else { return }
+        let text = String(decoding: try JSONText(encoding: object).bytes, as: UTF8.self)
+        _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
+        return
+      } catch {
+        problem = String("\(error)".trimmingPrefix("nothing was changed: "))
+      }
+    }
+    throw Failure(
+      "the edit is taken back, but its fields now belong to kubectl (\(problem)). Give the next "
+        + "helm upgrade or server-side apply --force-conflicts", .incomplete)
   }
 }
