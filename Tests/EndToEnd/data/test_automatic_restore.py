@@ -135,6 +135,7 @@ def test_five_power_cuts(cluster: Cluster) -> None:
     server = backups.begin(cluster)
     server.shell("muster kubectl delete deployment/web deployment/sqlite pvc/sqlite")
     follow_page(cluster)
+    server.shell("muster kubectl annotate --overwrite pvc data-postgres-0 wal-postgres-0 muster/restore-after=30s")
 
     first = home(server)
     survive("without a hook", cluster, after=type_the_advice)

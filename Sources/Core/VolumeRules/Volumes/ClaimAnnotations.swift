@@ -12,7 +12,7 @@ struct DurationAnnotation {
     key: "muster/backup-every", allowed: BackupTarget.intervals, example: "1m")
   /// For how long the claim's machine may be down before muster restores the claim elsewhere.
   static let restoreAfter = Self(
-    key: "muster/restore-after", allowed: .zero ... .seconds(30 * 86_400), example: "30s")
+    key: "muster/restore-after", allowed: .zero ... .seconds(30 * 86_400), example: "5m")
 
   let key: String
   let allowed: ClosedRange<Duration>
