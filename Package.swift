@@ -376,7 +376,7 @@ let layers: [Target] = [
     [
       "AgentAPI", "Basics", "ControllerKit", "Datastore", "EventHistory", "Hooks", "Membership",
       "NodeFiles", "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform",
-      "Projections", "Reports", "Volumes", "Logging",
+      "Projections", "Reports", "Logging",
     ]),
   library(
     "Sources/Agent/NotifyFeature",

@@ -14,7 +14,6 @@ import ObjectArchive
 import PlainText
 import Platform
 import Projections
-import Volumes
 
 /// Keeps this node's archive of the changes of objects.
 struct ObjectArchiver: Keeper {
@@ -219,7 +218,7 @@ struct ObjectArchiver: Keeper {
     let disk = try LocalMachine.space(at: directory.path)
     let limit = setting.onDisk(
       size: disk.size, free: disk.free, used: catalog.size,
-      freePercent: VolumeDirectories.evictionPercent + 3)
+      reserve: try directory.diskReserve())
     if catalog.size > limit.bytes, limit.bytes > 0 {
       await trimShares(&memory, toFit: limit.bytes)
       catalog = memory.writer?.catalog ?? catalog

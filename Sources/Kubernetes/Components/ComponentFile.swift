@@ -17,12 +17,14 @@ enum ComponentFile: Hashable, Sendable {
   case resolver
   /// The machine's resolv.conf without the search domains that have a wildcard.
   case filteredResolver
+  /// Tells the other users of the disks how much the kubelet keeps free.
+  case diskReserve
 
   /// The files that a worker has, too.
   static let ofEveryRole: [ComponentFile] = [
     .ca(.kubernetes), .certificate(.node), .certificate(.kubelet), .kubeconfig(.kubelet),
     .kubeconfig(.proxy), .kubeconfig(.dns), .kubeletConfiguration, .runtimeConfiguration,
-    .dnsConfiguration, .resolver, .filteredResolver,
+    .dnsConfiguration, .resolver, .filteredResolver, .diskReserve,
   ]
 
   func path(in directory: DataDirectory) -> String {
@@ -42,6 +44,7 @@ enum ComponentFile: Hashable, Sendable {
       case .dnsConfiguration: "Corefile"
       case .resolver: "resolv.conf"
       case .filteredResolver: "filtered-resolv.conf"
+      case .diskReserve: DataDirectory.diskReserveFile
       }
     return "\(Self.root(in: directory))/\(name)"
   }

@@ -33,8 +33,8 @@ struct ComponentFiles: Sendable {
       let old = try directory.read(path).map { String(decoding: $0, as: UTF8.self) } ?? ""
       let new = try await content(of: file, old: old)
       if new != old { try directory.write(Array(new.utf8), to: path) }
-      // The kubelet reads it anew for each pod.
-      if file == .filteredResolver { continue }
+      // The kubelet reads the first anew for each pod, and the second never.
+      if file == .filteredResolver || file == .diskReserve { continue }
       let decisive =
         file == .runtimeConfiguration ? new.replacing(OwnRuntime.hookAnnotations, with: "") : new
       digest.update(data: Array(decisive.utf8))
@@ -74,6 +74,7 @@ struct ComponentFiles: Sendable {
     case .auditPolicy: return HardeningProfile.auditPolicy
     case .resolver: return plan.ranges.dnsAddress.map { "nameserver \($0)\n" } ?? ""
     case .filteredResolver: return plan.machine.resolverFile.text(without: plan.machine.wildcards)
+    case .diskReserve: return plan.diskReserve
     case .runtimeConfiguration:
       let registries = RegistryFiles(
         settings: plan.settings, files: SettingFiles(directory, as: node.role))

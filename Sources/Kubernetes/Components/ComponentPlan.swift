@@ -62,6 +62,10 @@ struct ComponentPlan: Sendable {
   var decisiveFlags: ComponentFlags {
     var decisive = flags
     if component == .kubelet, !chosen.has(Self.metricsFlag) { decisive.remove(Self.metricsFlag) }
+    if component == .kubelet, evictionThresholds(beside: chosen) != nil {
+      // The size of some file systems changes with their use.
+      decisive = decisive.overridden(by: [Self.evictionFlag: diskReserve])
+    }
     if component == .proxy, !chosen.has(ProxyMode.flag) { decisive.remove(ProxyMode.flag) }
     return decisive
   }
@@ -212,7 +216,7 @@ struct ComponentPlan: Sendable {
   }
 
   private mutating func kubelet(_ minor: Int) -> ComponentFlags {
-    defer { _ = use(.certificate(.kubelet)) }
+    defer { _ = (use(.certificate(.kubelet)), use(.diskReserve)) }
     if machine.resolvesOnLoopback, AddOn.dns.isOn(in: settings) {
       // Pods cannot reach a resolver on the node's loopback address.
       _ = use(.resolver)
@@ -228,6 +232,7 @@ struct ComponentPlan: Sendable {
       "kubeconfig": kubeconfig(),
       "config": use(.kubeletConfiguration),
       "hostname-override": node.name,
+      Self.evictionFlag: evictionThresholds(beside: chosen),
       "node-ip": node.address.isLoopback ? nil : addresses.joined(separator: ","),
       // Without it, the metrics of containers lack their names.
       Self.metricsFlag: machine.ownRuntime != nil && minor < UsualSocket.firstMinor

@@ -32,6 +32,9 @@ struct MachineFacts: Equatable, Sendable {
   var stacksAppArmor = false
   /// Whether the machine has at most 2 GiB of memory.
   var isSmall = false
+  /// The bytes of the disks with the kubelet's directory and with the images.
+  var kubeletDiskSize = 0
+  var imageDiskSize = 0
 
   /// Returns the content of a file; empty if there is none, or if the kernel shows it only to root.
   static func text(of path: String) throws -> String {

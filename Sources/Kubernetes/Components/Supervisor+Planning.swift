@@ -57,6 +57,15 @@ extension Supervisor {
     machine.podAddress = records.has(.network) ? prerequisites.network.address : nil
     machine.ownRuntime = rules.containerd.runtimeDirectory(on: self)
     if machine.ownRuntime != nil { machine.usesSystemdCgroups = OwnRuntime.usesSystemd }
+    let images = machine.ownRuntime == nil ? "/var/lib/containerd" : node.directory.containers
+    machine.kubeletDiskSize = try Self.size(ofDiskFor: "/var/lib/kubelet")
+    machine.imageDiskSize = try Self.size(ofDiskFor: images)
+  }
+
+  /// Returns the bytes of the disk on which a directory is, or will be made.
+  private static func size(ofDiskFor directory: String) throws -> Int {
+    if let disk = DiskSpace(at: directory) { return disk.size }
+    return try LocalMachine.space(at: FileSystem.parent(of: directory)).size
   }
 
   /// Returns the API server that components call.

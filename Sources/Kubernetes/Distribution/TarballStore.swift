@@ -10,8 +10,6 @@ package struct TarballStore: Sendable {
   package typealias Reader = @Sendable (_ offset: Int64) async throws -> [UInt8]
 
   let directory: DataDirectory
-  /// The percentage of a disk that must stay free. With less, the kubelet evicts pods.
-  var reserve = 15
 
   package init(_ directory: DataDirectory) { self.directory = directory }
 
@@ -30,11 +28,12 @@ package struct TarballStore: Sendable {
   package func requireRoom(for bytes: Int64) throws {
     guard try PathReader.exists(directory.path) else { return }
     let space = try LocalMachine.space(at: directory.path)
-    let spare = Int64(space.free - space.size / 100 * reserve)
+    let reserve = try directory.diskReserve().bytes(ofDisk: space.size)
+    let spare = Int64(space.free - reserve)
     guard spare < bytes else { return }
     throw Failure(
       "the disk of \(directory.path) lacks \((bytes - spare) >> 20 + 1) MiB: with less than "
-        + "\(reserve) % free, the kubelet would evict pods. Make room there", .refused)
+        + "\(reserve >> 20) MiB free, the kubelet would evict pods. Make room there", .refused)
   }
 
   /// Returns what a file would be in the store.

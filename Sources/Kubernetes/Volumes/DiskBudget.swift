@@ -1,4 +1,5 @@
 package import AgentAPI
+import Membership
 package import Platform
 
 /// How much of the volumes' disk muster may take, in bytes and in inodes. Transfers, the trash and
@@ -23,6 +24,8 @@ package struct DiskBudget: Sendable {
   package let disk: DiskSpace
   /// Whether the kubelet or the datastore uses the disk too.
   let isShared: Bool
+  /// What the kubelet keeps free, if so.
+  let ofKubelet: DiskReserve
 
   /// The step from one threshold to the next: a hundredth of the disk, with a cap on its bytes.
   package var margin: DiskAmount {
@@ -36,12 +39,10 @@ package struct DiskBudget: Sendable {
   /// Returns what has to stay free.
   func reserve(for use: Use) -> DiskAmount {
     let margins = Int64((isShared ? 1 : Self.ownDiskMargins) + use.rawValue)
-    func ofKubelet(_ percent: Int, of all: Int) -> Int64 {
-      isShared ? Int64(all / 100 * percent) : 0
-    }
+    let bytes = isShared ? ofKubelet.bytes(ofDisk: disk.size) : 0
+    let inodes = isShared ? disk.inodes / 100 * Self.inodeEvictionPercent : 0
     return DiskAmount(
-      bytes: ofKubelet(VolumeDirectories.evictionPercent, of: disk.size) + margins * margin.bytes,
-      inodes: ofKubelet(Self.inodeEvictionPercent, of: disk.inodes) + margins * margin.inodes)
+      bytes: Int64(bytes) + margins * margin.bytes, inodes: Int64(inodes) + margins * margin.inodes)
   }
 
   /// Returns what is free beyond that.

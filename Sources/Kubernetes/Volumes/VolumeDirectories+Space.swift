@@ -10,9 +10,6 @@ import Platform
 import Projections
 
 extension VolumeDirectories {
-  /// The kubelet begins to evict pods when this percentage of its disk is free.
-  package static let evictionPercent: Int = 15
-
   /// A disk gets fuller by less than its margin in this time.
   private static let reserveLookInterval = Duration.milliseconds(200)
 
@@ -34,7 +31,8 @@ extension VolumeDirectories {
     }
     return DiskBudget(
       disk: try LocalMachine.space(at: directory),
-      isShared: disks.contains(FileStatus(directory, followingLinks: true)?.device))
+      isShared: disks.contains(FileStatus(directory, followingLinks: true)?.device),
+      ofKubelet: try dataDirectory.diskReserve())
   }
 
   /// Returns the bytes or the inodes that directories take on the disk.

@@ -175,9 +175,9 @@ extension ArchiveLimit {
   /// Returns the limit on a disk that may be short of room. An archive below a hundredth of the
   /// disk does not give way to the kubelet, which would gain nothing.
   /// - Parameter used: what the archive takes now.
-  /// - Parameter freePercent: the part of the disk that is to stay free.
-  package func onDisk(size: Int, free: Int, used: Int, freePercent: Int) -> ArchiveLimit {
-    let besideKubelet = max(size / 100, used + free - size / 100 * freePercent)
+  /// - Parameter reserve: what the kubelet keeps free. The archive leaves a fifth more.
+  package func onDisk(size: Int, free: Int, used: Int, reserve: DiskReserve) -> ArchiveLimit {
+    let besideKubelet = max(size / 100, used + free - reserve.bytes(ofDisk: size) * 6 / 5)
     var limit = self
     limit.bytes = max(0, min(bytes, besideKubelet, used + free - Self.reserve))
     return limit

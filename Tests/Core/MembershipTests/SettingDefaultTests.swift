@@ -102,6 +102,11 @@ extension ClusterHarness {
     harness = try ClusterHarness.beginning(with: SettingTable.defaults)
     try harness.unset([high, low])
     #expect(harness.cluster.setup.missingDefaults == [])
+    let ofLastRelease = SettingTable.defaults.filter {
+      ![high, low, "disk-reserve"].contains($0.key)
+    }
+    harness = try ClusterHarness.beginning(with: ofLastRelease)
+    #expect(harness.cluster.setup.missingDefaults.map(\.key) == ["disk-reserve"])
   }
 
   @Test("A setting that is gone does not disturb an old log, and cannot be set")

@@ -56,6 +56,24 @@ import Testing
     }
   }
 
+  @Test("The kubelet keeps the reserve of each disk, unless the operator has other thresholds")
+  func diskReserve() throws {
+    let name = "eviction-hard"
+    let settings = ["disk-reserve": "10GiB"]
+    let machine = MachineFacts(kubeletDiskSize: 20_000_000_000, imageDiskSize: 4_000_000_000_000)
+    let own = ComponentPlan(
+      .kubelet, on: node, settings: settings, overrides: [:], machine: machine)
+    #expect(
+      own.flags.list(name).suffix(2) == [
+        "nodefs.available<1000000000", "imagefs.available<10737418240",
+      ])
+    #expect(own.decisiveFlags[name] == plan(.kubelet, settings).decisiveFlags[name])
+    #expect(
+      !plan(.kubelet).flags.has(name) && !plan(.kubelet, ["disk-reserve": "off"]).flags.has(name))
+    #expect(!plan(.kubelet, settings, own: ["config-dir": "/etc/k"]).flags.has(name))
+    #expect(plan(.kubelet, settings, own: [name: "x"]).decisiveFlags[name] == "x")
+  }
+
   @Test("NodeRestriction stays until it is disabled by name")
   func admission() {
     let name = "enable-admission-plugins"

@@ -9,11 +9,7 @@ import Testing
 
 @Suite final class ImageTarballTests {
   private let directory = DataDirectory(FileManager.default.temporaryDirectory.path + "/\(UUID())")
-  private var store: TarballStore {
-    var store = TarballStore(directory)
-    store.reserve = 0
-    return store
-  }
+  private var store: TarballStore { TarballStore(directory) }
 
   private static let docker = [
     "manifest.json": #"[{"Config": "c", "RepoTags": ["web:1", "x.example/b"], "Layers": ["z"]}]"#,
@@ -79,9 +75,9 @@ import Testing
     let bytes = Array("whole".utf8)
     let archive = Tarball(digest: SettingFiles.digest(of: bytes), size: 5, architectures: [])
     let damaged: TarballStore.Reader = { _ in Array("wrong".utf8) }
-    var full = store
-    full.reserve = 101
-    await #expect(throws: Failure.self) { try await full.fetch(archive, from: [{ _ in bytes }]) }
+    try directory.makeDirectory(directory.path)
+    let disk = try #require(DiskSpace(at: directory.path))
+    #expect(throws: Failure.self) { try self.store.requireRoom(for: Int64(disk.size)) }
     await #expect(throws: Failure.self) { try await self.store.fetch(archive, from: [damaged]) }
     try await store.fetch(archive, from: [damaged, { _ in bytes }])
     #expect(try store.chunk(of: archive.digest, at: 0) == bytes)

@@ -159,14 +159,13 @@ struct ArchiveTests {
       #expect(kept.wanted(of: whole, within: limit, at: time(4 * day)).isEmpty)
     }
     let limit = try #require(ArchiveLimit("7d,4GiB"))
-    func mebibytes(free: Int) -> Int {
-      limit.onDisk(size: 100_000 << 20, free: free << 20, used: 3000 << 20, freePercent: 18).bytes
-        >> 20
+    func mebibytes(free: Int, used: Int = 3000) -> Int {
+      let reserve = DiskReserve(DiskReserve.usual)
+      return limit.onDisk(size: 100_000 << 20, free: free << 20, used: used << 20, reserve: reserve)
+        .bytes >> 20
     }
-    #expect([50_000, 17_000, 5000].map(mebibytes) == [4096, 2000, 1000])
-    #expect(
-      limit.onDisk(size: 100_000 << 20, free: 400 << 20, used: 50 << 20, freePercent: 18).bytes == 0
-    )
+    #expect([17_000, 5000, 2000].map { mebibytes(free: $0) } == [4096, 2000, 1000])
+    #expect(mebibytes(free: 400, used: 50) == 0)
   }
 
   @Test("Edits differ from reports of controllers")

@@ -34,8 +34,11 @@ extension KubernetesSetup {
       let mayHaveRival = SettingTable.jobsOfOthers.contains(row.name)
       values[row.name] = mayHaveRival ? value(of: row) : row.defaultValue
     }
-    // The flags come only with the switches, so that one which an operator unsets stays unset.
-    guard !values.isEmpty else { return [] }
+    // The flags come only with the switches of their time, so that one which an operator unsets
+    // stays unset.
+    guard values.keys.contains(where: { SettingTable.definition(of: $0)?.since == nil }) else {
+      return Setting.list(values)
+    }
     for flags in SettingTable.defaultFlagGroups where !flags.keys.contains(where: isChosen) {
       values.merge(flags) { own, _ in own }
     }
@@ -95,7 +98,7 @@ extension SettingTable {
     ["kube-controller-manager.kube-api-burst": "200"],
     // A dead machine changes several EndpointSlices, and all but the first would wait a second.
     ["kube-proxy.iptables-min-sync-period": "250ms"],
-    // At 85 %, where the collection of images would begin, the node takes no pods for five minutes.
+    // Unused images go long before a volume's copy or the trash has to.
     ["kubelet.image-gc-high-threshold": "75", "kubelet.image-gc-low-threshold": "70"],
   ]
 

@@ -113,6 +113,9 @@ package struct SettingTable: Sendable {
   package let previousSecretsKey = SettingRow(
     "secrets.previous-key", .secretFile, restarts: [.apiserver],
     help: "earlier keys, with which Secrets are only read", page: "Tasks/Security.md")
+  package let diskReserve = SettingRow(
+    "disk-reserve", .diskReserve, default: DiskReserve.usual, restarts: [.kubelet], since: "0.8.0",
+    help: "the most free space that a disk keeps before pods are evicted", page: "Tasks/Disks.md")
   package let history = SettingRow(
     "history", .archiveLimit, default: SettingType.usualArchiveLimit,
     help: "how long and how much of the changes of objects is kept", page: "Tasks/Undo.md")

@@ -20,7 +20,7 @@ struct PersistentCopyTests {
         try await copies.using(["pvc-1"]) {
           // The trash waits for a copy that is in use.
           guard try await copies.giveWay() else { return }
-          // The kubelet evicts at 5 % of the inodes, and the trash gives way at 17 % of the bytes.
+          // The kubelet evicts at 5 % of the inodes, and the trash gives way at 7 % of the bytes.
           if lacksInodes { machine.freeInodes.replace(by: 70_000) }
           machine.isCrowded.replace(by: !lacksInodes)
           try await Task.sleep(for: .seconds(3600))
@@ -48,17 +48,19 @@ struct PersistentCopyTests {
     }
   }
 
-  @Test("A few GB above the kubelet's threshold are room, however large the disk is")
+  @Test("However large a disk is, 14 GB are room, and pods are evicted only below 11 GB")
   func largeDisk() throws {
-    var disk = try SystemAccess().space(at: "/")
-    disk.size = 4_000_000_000_000
-    disk.inodes = 0
-    disk.free = 603_000_000_000
-    #expect(!DiskBudget(disk: disk, isShared: true).isFull(for: .idleCopy))
-    disk.free = 600_100_000_000
-    #expect(DiskBudget(disk: disk, isShared: true).isNearEviction)
-    disk.free = 0
-    #expect(!DiskBudget(disk: disk, isShared: false).isNearEviction)
+    func budget(free: Int, isShared: Bool = true, reserve: String = DiskReserve.usual) throws
+      -> DiskBudget
+    {
+      var disk = try SystemAccess().space(at: "/")
+      (disk.size, disk.free, disk.inodes) = (4_000_000_000_000, free * 1_000_000_000, 0)
+      return DiskBudget(disk: disk, isShared: isShared, ofKubelet: DiskReserve(reserve))
+    }
+    #expect(try !budget(free: 14).isFull(for: .idleCopy))
+    #expect(try budget(free: 11).isNearEviction && !budget(free: 12).isNearEviction)
+    #expect(try !budget(free: 0, isShared: false).isNearEviction)
+    #expect(try budget(free: 600, reserve: "off").isNearEviction)
   }
 
   @Test("Something else has written to it: it is not trusted")

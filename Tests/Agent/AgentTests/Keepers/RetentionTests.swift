@@ -60,7 +60,7 @@ struct RetentionTests {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
       node.machine.isCrowded.replace(by: true)
-      node.machine.freeBytes.replace(by: 33 << 19)
+      node.machine.freeBytes.replace(by: 13 << 19)
       let bench = bench(node)
       await KeeperLaws.settle(bench, rounds: 20)
       #expect(try await trash(node) == ["pvc-3", "pvc-4"])

@@ -119,7 +119,7 @@ final class FakeMachine: MachineAccess {
     var disk = try SystemAccess().space(at: base)
     let trashed = try PathReader.names(in: base + "/data-volumes/trash").count
     disk.size = isCrowded.value ? 100 << 20 : 100 << 30
-    disk.free = isCrowded.value ? freeBytes.value ?? (21 - 3 * trashed) << 20 : 90 << 30
+    disk.free = isCrowded.value ? freeBytes.value ?? (11 - 3 * trashed) << 20 : 90 << 30
     disk.inodes = 1_000_000
     disk.freeInodes = freeInodes.value
     return disk
