@@ -34,8 +34,8 @@ struct LeaseCheck: Sendable {
     guard rows.contains(where: { $0.name == Component.apiserver.rawValue && $0.state != .ready })
     else { return nil }
     return Alert(
-      .workloads, text: "no API server answers on \(agent.settings.name) yet",
-      fix: "muster kubernetes status")
+      .workloads, of: agent.settings.name,
+      text: "no API server answers on \(agent.settings.name) yet", fix: "muster kubernetes status")
   }
 
   /// Returns false if a setting or this node's `args/` tell the component to do without a lease.

@@ -18,6 +18,7 @@ package final class ConditionBoard: Sendable {
     var shown: [ConditionID: [Condition]] = [:]
     var awaited: [ConditionID: Condition] = [:]
     var reports: [NodeID: (alerts: [Alert], at: Instant)] = [:]
+    var stops: [NodeID: (name: String, at: Instant)] = [:]
   }
 
   package let clock: any ServiceClock
@@ -62,8 +63,13 @@ package final class ConditionBoard: Sendable {
     state.withLock { $0.reports[node] = shown.isEmpty ? nil : (shown, clock.now) }
   }
 
+  /// Notes that another node stops in order, or runs again.
+  package func note(stops: Bool, from node: NodeID, named name: String) {
+    state.withLock { $0.stops[node] = stops ? (name, clock.now) : nil }
+  }
+
   /// Forgets the other nodes, when this one changes its cluster or its role.
-  package func forgetReports() { state.withLock { $0.reports = [:] } }
+  package func forgetReports() { state.withLock { ($0.reports, $0.stops) = ([:], [:]) } }
 
   // MARK: Reading
 
@@ -108,6 +114,17 @@ package final class ConditionBoard: Sendable {
 
   /// All failures.
   package var alerts: [Alert] { ranked(conditions).distinct }
+
+  /// The nodes that have announced a stop, of their agents or of Kubernetes. These are no failures.
+  package var absences: [Alert] {
+    let stops = state.value.stops.values.filter { clock.now < $0.at + Trouble.absenceLimit }
+    let resting = alerts.compactMap { alert in
+      alert.subject.flatMap { alert.saysStopped($0) ? $0 : nil }
+    }
+    return Set(stops.map(\.name) + resting).sorted().map {
+      Alert(ConditionID(kind: Trouble.away), of: $0, text: "\($0) was stopped in order", fix: "")
+    }
+  }
 
   /// Causes come before what may follow from them, since `status` prints the first one's fix.
   private func ranked(_ conditions: [Condition]) -> [Alert] {

@@ -77,6 +77,7 @@ package struct Services: Sendable {
       ConditionReporter(
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
         logger: logger),
+      StopAnnouncer(agent),
       isManaged
         ? ServiceStatus(line: statusLine, send: { ServiceNotification.send($0) }, clock: clock)
         : nil,
@@ -147,6 +148,7 @@ package struct Services: Sendable {
         let datastore = await DatastoreQueries(agent).datastoreTroubles(node)
         // Machines that are left over from a preceding cluster are no fault.
         return datastore + agent.board.alerts.filter { $0.kind != Alert.predecessor }
+          + agent.board.absences
       },
       report: { node.driver.post(.alerts($0)) },
       lostContact: { await node.driver.withReplica(\.lostContact) },

@@ -16,8 +16,6 @@ package struct QuorumLoss: Sendable {
 
   /// The time that a server has for its turn.
   private static let turn = Duration.seconds(10)
-  /// How long a reboot or a maintenance may take the quorum away.
-  private static let plannedLimit = Duration.seconds(600)
 
   package let since: Instant
   /// The same moment on the wall clock.
@@ -39,19 +37,14 @@ package struct QuorumLoss: Sendable {
     guard peers.values.allSatisfy({ $0 == .waits }) else { return nil }
     let silent = cluster.controlPlane.filter { $0.id != own && peers[$0.id] == nil }
     let voters = silent.filter { cluster.voters.contains($0.id) }
-    let isPlanned = !voters.isEmpty && voters.allSatisfy { isAwayOnPurpose($0, in: cluster) }
-    let wait = isPlanned ? Self.plannedLimit : MessageQueue.shortestIncident
+    let isPlanned = voters.allSatisfy {
+      cluster.excusesAbsence(of: $0.id, since: began, at: began + (now - since))
+    }
+    guard voters.isEmpty || !isPlanned else { return nil }
+    let wait = MessageQueue.shortestIncident
     guard now - since >= wait + Self.turn * peers.keys.count(where: { $0 < own }) else {
       return nil
     }
     return .noQuorum(since: began, silent: silent.map(\.name).sorted())
-  }
-
-  private func isAwayOnPurpose(_ member: Member, in cluster: Cluster) -> Bool {
-    if let maintenance = member.maintenance, maintenance.until.map({ $0 > began }) ?? true {
-      return true
-    }
-    guard let rollout = cluster.setup.openRollout, rollout.isMoving else { return false }
-    return rollout.plan.task == .reboot && rollout.position.step?.node == member.id
   }
 }

@@ -67,7 +67,7 @@ extension Replica {
     guard var contact = troubleRecorder.contact else { return nil }
     if troubleRecorder.isInContact {
       contact.wasStopped = true
-    } else if now.wall - contact.time <= Trouble.shutdownTime {
+    } else if now.wall - contact.time <= Trouble.absenceLimit {
       contact.wasStoppedLast = true
     }
     return contact

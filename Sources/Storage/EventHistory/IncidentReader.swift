@@ -96,10 +96,9 @@ extension EventHistory {
     if let oldest = open.min() { return oldest }
     var ending: UInt64?
     let next = try event(at: min(state.lastIndex + 1, head)).envelope.time
-    let recent = try firstIndex(next - IncidentTracker.longestReach)
+    let recent = try firstIndex(next - Incident.settleTime)
     try forEachEvent(from: recent, through: state.lastIndex) { recorded in
-      let reach = IncidentTracker.reach(of: recorded.envelope.event.type)
-      if let reach, next - recorded.envelope.time <= reach { ending = recorded.index }
+      if IncidentTracker.reachesAhead(recorded.envelope.event.type) { ending = recorded.index }
       return ending == nil
     }
     return ending

@@ -55,6 +55,38 @@ struct TroubleTests {
     #expect(harness.cluster.troubles.open == [OpenTrouble(trouble, at: first.index)])
   }
 
+  @Test(
+    "Planned work excuses only the absence of its own node, and only until its deadline",
+    arguments: ["maintenance", "an hour's maintenance", "stop"])
+  func deadline(work: String) throws {
+    var harness = try upgraded()
+    harness.now = harness.now + Trouble.startTime
+    func trouble(_ condition: String, of n: UInt64?) -> Trouble {
+      let key = Trouble.Key(condition, of: n.map { "n\($0)" } ?? Trouble.wholeCluster)
+      return Trouble(key, node: n.map { NodeID($0) }, cause: "it fails", since: harness.now)
+    }
+    func isPlanned(_ trouble: Trouble) throws -> Bool {
+      try harness.submit(.recordTrouble(.began(trouble)))
+      return try #require(harness.cluster.troubles[trouble.key]).trouble.isPlanned
+    }
+    let duration: Duration? = work == "an hour's maintenance" ? .seconds(3600) : nil
+    let deadline = harness.now + (duration ?? Trouble.absenceLimit)
+    try harness.submit(
+      work == "stop"
+        ? .recordTrouble(.began(trouble(Trouble.away, of: 3)))
+        : .enterMaintenance(.init(target: "n3", duration: duration)))
+    #expect(try isPlanned(stalled(harness)) && isPlanned(trouble("components", of: 3)))
+    for other in [
+      trouble("backup", of: 3), trouble("components", of: 2), trouble(Trouble.writes, of: nil),
+    ] {
+      #expect(try !isPlanned(other))
+    }
+    harness.now = deadline - .seconds(5)
+    #expect(try isPlanned(stalled(harness)))
+    harness.now = deadline + .seconds(5)
+    #expect(try !isPlanned(stalled(harness)))
+  }
+
   @Test("A thousand subjects become ten troubles and a summary, and many conditions one more")
   func many() throws {
     let harness = try upgraded()
@@ -97,7 +129,7 @@ struct TroubleTests {
   func plannedSubjects() throws {
     var harness = try upgraded()
     func failing(_ n: Int) -> [Trouble] {
-      let troubles = [Trouble.worker, "probe"].map {
+      let troubles = [Trouble.worker, "start-probe"].map {
         Trouble(.init($0, of: "n\(n)"), node: NodeID(UInt64(n)), cause: "off", since: harness.now)
       }
       return harness.cluster.recordable(troubles, at: harness.now)
@@ -109,7 +141,7 @@ struct TroubleTests {
     }
     let open = harness.cluster.troubles.open.map(\.trouble)
     #expect(open.filter(\.isPlanned) == open)
-    #expect(open.filter(\.isSummary).map(\.key) == [.init("probe", of: Trouble.many)])
+    #expect(open.filter(\.isSummary).map(\.key) == [.init("start-probe", of: Trouble.many)])
     #expect(failing(20).map(\.key.subject) == ["n20", "n20"])
   }
 

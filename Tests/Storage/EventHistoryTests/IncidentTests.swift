@@ -113,20 +113,6 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
     #expect(try night.rows().count == 2)
   }
 
-  @Test("An alert soon after an operator's work is planned for two minutes, for every reader")
-  func afterWork() throws {
-    var night = try Night()
-    night.log.now = night.time(0)
-    try night.log.join(5, .worker)
-    night.alert("components", of: "n5", "on n5, kube-proxy is still starting", since: 60)
-    #expect(try night.rows(at: 170).isEmpty && night.rows(at: 190).count == 1)
-    try night.end("components", of: "n5", at: 90)
-    #expect(try night.rows().isEmpty)
-    #expect(try night.log.history.incidents(from: night.time(70)) == night.log.history.incidents())
-    night.alert("components", of: "n5", "on n5, the kubelet has ended", since: 300)
-    #expect(try night.rows(at: 310).count == 1)
-  }
-
   @Test("A shutdown of all servers is planned; a power cut is not, and its beginning is unknown")
   func allServers() throws {
     var night = try Night()
@@ -148,32 +134,18 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
   }
 
   @Test(
-    "Machines that are shut down in turn are planned work, unless one crashed or ran on",
+    "Servers that are shut down in turn are planned work, unless one crashed or they stay off",
     arguments: [
-      // The notes of n1, n2 and n3, which went off in this order. A late server sends none.
-      ([Trouble.stopped, Trouble.stopped, Trouble.stoppedLast], 0),
-      ([nil, Trouble.stopped, Trouble.stoppedLast], 0),
-      ([Trouble.stopped, nil, Trouble.stoppedLast], 0),
-      ([Trouble.stopped, Trouble.stopped, nil], 0),
-      ([Trouble.crashed, Trouble.stopped, Trouble.stoppedLast], 1),
-      ([Trouble.stopped, Trouble.crashed, Trouble.stoppedLast], 3),
-      ([Trouble.stopped, Trouble.stopped, Trouble.noLeader], 3),
-      ([nil, Trouble.stoppedLast, Trouble.stoppedLast], 3),
-    ] as [([String?], Int)])
-  func shutdownInTurn(conditions: [String?], rows: Int) throws {
-    let notes = zip(1...3, conditions).compactMap { n, condition in
-      condition.map { (n, $0, n == 1 ? 100 : 200) }
-    }
+      (Trouble.stopped, 500, true), (Trouble.crashed, 500, false), (Trouble.stopped, 5000, false),
+    ])
+  func shutdownInTurn(second: String, back: Int, isPlanned: Bool) throws {
+    let notes = [(1, Trouble.stopped, 100), (2, second, 200), (3, Trouble.stoppedLast, 200)]
     for order in [notes, notes.reversed()] {
       var night = try Night()
-      night.lose(4, since: 0)
       night.lose(1, since: 100)
-      night.elect(at: 5000, order)
-      try night.regain(1, at: 5002)
-      let withoutWorker = night
-      try night.regain(4, at: 5030)
-      #expect(try night.rows().count == rows)
-      #expect(try withoutWorker.rows().contains { $0.contains("n4 did not respond") })
+      night.elect(at: back, order)
+      try night.regain(1, at: back + 2)
+      #expect(try night.rows().isEmpty == isPlanned)
     }
   }
 
@@ -181,7 +153,7 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
   func deadBeforeShutdown() throws {
     var night = try Night()
     night.lose(4, since: 0)
-    night.elect(at: 5000, (1...3).map { ($0, Trouble.stopped, 1000) })
+    night.elect(at: 5000, (1...3).map { ($0, Trouble.stopped, 4900) })
     try night.regain(4, at: 5030)
     #expect(try night.rows() == ["0..5030 | a worker less | n4 did not respond | n4 came back"])
   }

@@ -53,6 +53,9 @@ extension Routes {
           sender.isControlPlane ? alerts : alerts.map { $0.reported(by: sender, podRanges: ranges) }
         agent.board.note(stated, from: id)
       },
+      perform(API.stops) { call in
+        try await agent.board.note(stops: call.body, from: call.member.id, named: call.member.name)
+      },
       perform(API.withdraw) { await agent.acting.setAPIServer(isWithdrawn: $0.query.flag(.on)) },
       answer(API.withdrawPods) { call in
         try await PodWithdrawal(agent).withdraw(call.member.id, call.body)

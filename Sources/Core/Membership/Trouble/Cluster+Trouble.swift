@@ -16,7 +16,7 @@ extension Cluster {
   package func troubleEvent(for request: TroubleEvent, at time: Timestamp) -> TroubleEvent? {
     var trouble = request.trouble
     let open = troubles[trouble.key]?.trouble
-    trouble.isPlanned = isPlanned(trouble)
+    trouble.isPlanned = isPlanned(trouble, at: time)
     let allowance = troubles.allowance(for: trouble, at: time)
     if allowance <= 0 { trouble.isSummary = true }
     switch (request, open) {
@@ -38,23 +38,16 @@ extension Cluster {
   package func recordable(_ failing: [Trouble], at time: Timestamp) -> [Trouble] {
     let marked = failing.map { trouble in
       var marked = trouble
-      marked.isPlanned = isPlanned(trouble)
+      marked.isPlanned = isPlanned(trouble, at: time)
       return marked
     }
     return troubles.limited(marked, at: time)
   }
 
-  /// Returns whether an operator's work explains a trouble.
-  package func isPlanned(_ trouble: Trouble) -> Bool {
-    let turn = setup.openRollout.flatMap { $0.isMoving ? $0.position.step?.node : nil }
-    guard let id = trouble.node else { return turn != nil }
-    return id == turn || id == departure?.node || node(id)?.maintenance != nil
-  }
-
   /// Unlike other new events, these do not wait until each node has told this leader what it reads:
   /// the trouble may be that it is silent. Every node that gets a link reads them.
   func record(_ request: TroubleEvent, _ context: DecisionContext) -> Decision {
-    guard let event = troubleEvent(for: request, at: context.at) else { return already(lastIndex) }
-    return context.accepted(.trouble(event))
+    let event = troubleEvent(for: request, at: context.clock)
+    return event.map { context.accepted(.trouble($0)) } ?? already(lastIndex)
   }
 }

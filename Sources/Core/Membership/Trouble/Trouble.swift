@@ -26,11 +26,14 @@ package struct Trouble: Hashable, Sendable {
   package static let server: String = "server"
   /// A worker is out of contact.
   package static let worker: String = "worker"
+  /// A node has announced that it stops, which is no failure. The name sorts before `server` and
+  /// `worker`, so the log has it before the absence that it excuses.
+  package static let away: String = "away"
   /// There is a leader, but the datastore takes no writes.
   package static let writes: String = "writes"
   /// A note: the node ran without a leader.
   package static let noLeader: String = "no-leader"
-  /// A note: the node had no leader, and was stopped in order within `shutdownTime`.
+  /// A note: the node had no leader, and was stopped in order within `absenceLimit`.
   package static let stoppedLast: String = "stopped-last"
   /// A note: the node was stopped in order.
   package static let stopped: String = "stopped"
@@ -44,8 +47,6 @@ package struct Trouble: Hashable, Sendable {
 
   /// How long something fails before it is recorded.
   package static let delay: Duration = .seconds(10)
-  /// How long an operator may take to shut all machines down, one after another.
-  package static let shutdownTime: Duration = .seconds(600)
   /// The release that began to record trouble.
   package static let firstRelease: String = "0.7.0"
 
@@ -60,7 +61,7 @@ package struct Trouble: Hashable, Sendable {
   package var since: Timestamp
   /// Nil unless the condition is `server`.
   package var fitness: Fitness?
-  /// Whether maintenance, a rollout or a departure explains it. The leader's rules set it.
+  /// Whether planned work explains it. The leader's rules set it.
   package var isPlanned: Bool = false
   /// Whether it stands for several failures: of one subject that flaps, or of many subjects.
   package var isSummary: Bool = false
@@ -91,7 +92,7 @@ package struct Trouble: Hashable, Sendable {
     var trouble = self
     trouble.cause = Envelope.redactedText
     if !fix.isEmpty { trouble.fix = Envelope.redactedText }
-    let namesNode = isNote || [Self.server, Self.worker].contains(key.condition)
+    let namesNode = isNote || [Self.server, Self.worker, Self.away].contains(key.condition)
     if !namesNode, ![Self.wholeCluster, Self.many].contains(key.subject) {
       trouble.key.subject = Envelope.redactedText
     }

@@ -97,7 +97,8 @@ package struct TroubleState: Hashable, Sendable {
     for trouble in failing.sorted(by: { $0.key < $1.key }) {
       var key = trouble.key
       let isAlwaysListed =
-        key.condition == Trouble.server || key.condition == Trouble.worker && trouble.isPlanned
+        [Trouble.server, Trouble.away].contains(key.condition)
+        || key.condition == Trouble.worker && trouble.isPlanned
       if !isAlwaysListed, !known.contains(key) {
         key = trouble.isPlanned ? plannedWork.admit(key) : failures.admit(key)
       }

@@ -66,7 +66,7 @@ package struct Alert: Codable, Hashable, Sendable {
   }
 
   /// Returns whether it is that alert, also as a worker sends it.
-  func saysStopped(_ node: String) -> Bool {
+  package func saysStopped(_ node: String) -> Bool {
     let sentence = Self.stopped(on: node).text
     return text == sentence || text == "\(sentence)\(Self.senderMark)\(node))"
   }

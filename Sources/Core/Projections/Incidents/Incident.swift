@@ -32,8 +32,6 @@ package struct Incident: Hashable, Sendable, Identifiable {
   var availabilityLosses: [Loss] = []
   /// The voters that an earlier incident had taken away when this one's outage began, with its id.
   var absentVoters: [String: UInt64] = [:]
-  /// When the cluster was back, if this is a part of an orderly shutdown of all servers.
-  var shutdownEnd: Timestamp?
   /// The newest event that added or ended a sign.
   var lastIndex: UInt64
   var lastTime: Timestamp
@@ -78,9 +76,9 @@ package struct Incident: Hashable, Sendable, Identifiable {
 
   /// Returns whether an operator's work explains it. That ends if a symptom outlasts the work.
   package func isPlanned(at now: Timestamp) -> Bool {
-    guard shutdownEnd != nil || causes.allSatisfy({ $0.isPlanned(at: now) }) else { return false }
-    guard let end = shutdownEnd ?? Self.end(of: causes) else { return true }
-    return signs.allSatisfy { $0.isPlanned(at: now) || $0.end?.time ?? now <= end + Sign.aftermath }
+    guard causes.allSatisfy(\.isPlanned) else { return false }
+    guard let end = Self.end(of: causes) else { return true }
+    return signs.allSatisfy { $0.isPlanned || $0.end?.time ?? now <= end + Sign.aftermath }
   }
 
   /// Returns whether it is still open although its cause has just ended.
@@ -113,7 +111,7 @@ package struct Incident: Hashable, Sendable, Identifiable {
   private var hasWitness: Bool { !witnesses.isEmpty }
 
   /// The notes of the servers that saw an outage begin.
-  var witnesses: [Sign] {
+  private var witnesses: [Sign] {
     let restarted = signs.filter { $0.kind == .machine && $0.isNote }.map(\.trouble.node)
     return signs.filter {
       $0.kind == .outage && $0.trouble.isNote && !$0.hasUnknownBeginning

@@ -14,9 +14,6 @@ package struct IncidentTracker: Sendable {
   private var voters: [NodeID]
   /// When the last nodes lost their votes.
   private var lostVotes: [NodeID: Timestamp] = [:]
-  /// Whether a rollout is at a node, and when an operator's work has last touched one.
-  private var isRollingOut: Bool
-  private var lastWork: Timestamp?
 
   /// The types of the events that can end a sign, or a loss.
   private static let endingTypes: Set<EventType> = EventType.changing([
@@ -24,25 +21,13 @@ package struct IncidentTracker: Sendable {
   ])
   .union([.troubleEnded, .nodeUp]).subtracting([.nodeSuspected, .troubleBegan])
 
-  /// Returns for how long an event of some type affects later ones; nil if it does not.
-  package static func reach(of type: EventType) -> Duration? {
-    if type == .rolloutAdvanced || workTypes.contains(type) { return longestReach }
-    return endingTypes.contains(type) ? Incident.settleTime : nil
-  }
-
-  /// The most that `reach(of:)` returns.
-  package static let longestReach: Duration = Sign.aftermath
-
-  /// After these events, a node starts its components.
-  private static let workTypes: Set<EventType> = [
-    .nodeJoined, .nodeReplaced, .nodePromoted, .maintenanceExited,
-  ]
+  /// Returns whether an event of some type affects those of the next `Incident.settleTime`.
+  package static func reachesAhead(_ type: EventType) -> Bool { endingTypes.contains(type) }
 
   /// Begins after a state. It must have no open sign, and no event may reach beyond it.
   package init(after cluster: Cluster) {
     previousTime = cluster.lastTime
     voters = cluster.voters + cluster.outgoingVoters
-    isRollingOut = cluster.isRolloutAtNode
   }
 
   /// All incidents so far, by id.
@@ -64,16 +49,8 @@ package struct IncidentTracker: Sendable {
     let type = recorded.envelope.event.type
     settled += unsettled.filter { $0.isFinal(at: time) }
     unsettled.removeAll { $0.isFinal(at: time) }
-    if isRollingOut || Self.workTypes.contains(type) { lastWork = time }
-    isRollingOut = cluster.isRolloutAtNode
-    if case .trouble(.began(let trouble)) = recorded.envelope.event { update(trouble, at: time) }
-    for var sign in newSigns(recorded, cluster) {
-      if sign.isSideEffect, let lastWork, time - lastWork < Sign.aftermath {
-        sign.excusedUntil = sign.since + Sign.aftermath
-      }
-      if !attachToSilence(sign) { add(sign) }
-      if let end = sign.end?.time { unsettled.markShutdown(endedAt: end) }
-    }
+    if case .trouble(.began(let trouble)) = recorded.envelope.event { update(trouble) }
+    for sign in newSigns(recorded, cluster) where !attachToSilence(sign) { add(sign) }
     if !type.changes.isEmpty { followVoters(cluster.voters + cluster.outgoingVoters, at: time) }
     if Self.endingTypes.contains(type) { endSigns(recorded, cluster) }
     if type == .troubleBegan || type == .troubleEnded || !type.changes.isEmpty {
@@ -127,7 +104,7 @@ package struct IncidentTracker: Sendable {
 
   /// Updates the open sign of a trouble. It keeps the worst fitness: a dead server that returns
   /// is behind at last, but that is not the cause.
-  private mutating func update(_ trouble: Trouble, at time: Timestamp) {
+  private mutating func update(_ trouble: Trouble) {
     for place in unsettled.indices {
       for (number, sign) in unsettled[place].signs.enumerated()
       where sign.end == nil && sign.type == .troubleBegan && sign.trouble.key == trouble.key {
@@ -135,9 +112,6 @@ package struct IncidentTracker: Sendable {
         kept.isPlanned = trouble.isPlanned
         kept.isSummary = trouble.isSummary
         unsettled[place].signs[number].trouble = kept
-        if sign.isSideEffect, sign.trouble.isPlanned, !trouble.isPlanned {
-          unsettled[place].signs[number].excusedUntil = time + Sign.aftermath
-        }
       }
     }
   }
@@ -155,12 +129,12 @@ package struct IncidentTracker: Sendable {
       var trouble = Trouble(
         Trouble.Key(condition, of: name), node: id, cause: "\(name) \(fitness.problem ?? "")",
         since: since, fitness: fitness)
-      trouble.isPlanned = cluster.isPlanned(trouble)
+      trouble.isPlanned = cluster.isPlanned(trouble, at: time)
       return trouble
     }
     switch recorded.envelope.event {
     case .trouble(.began(let trouble)) where cluster.troubles[trouble.key]?.index == recorded.index:
-      return [Sign(trouble, in: recorded)]
+      return trouble.key.condition == Trouble.away ? [] : [Sign(trouble, in: recorded)]
     case .trouble(.ended(let trouble, let end)) where trouble.isNote:
       return [note(trouble, until: end)]
     case .clusterRecovered(let recovered):
@@ -245,10 +219,6 @@ extension RecordedEvent {
 }
 
 extension Cluster {
-  fileprivate var isRolloutAtNode: Bool {
-    setup.openRollout.map { $0.isMoving && $0.position.step != nil } ?? false
-  }
-
   /// Returns how a node departed, as words that follow its name; nil if it is a member.
   fileprivate func departureWords(_ id: NodeID) -> String? {
     guard node(id)?.isActive != true else { return nil }

@@ -26,8 +26,6 @@ struct Sign: Hashable, Sendable {
   var end: End?
   /// The condition of the note that its silent server has sent after an outage, if any.
   var ownNote: String?
-  /// Until when an alert counts as a side effect of an operator's work; nil if it never does.
-  var excusedUntil: Timestamp?
 
   init(_ trouble: Trouble, in event: RecordedEvent) {
     self.trouble = trouble
@@ -61,9 +59,10 @@ struct Sign: Hashable, Sendable {
   /// Whether it is an alert that a machine's stop or start can cause.
   var isSideEffect: Bool { kind == .alert && !isAboutBackups && !isAboutMessages }
 
-  /// Returns whether an operator's work explains it.
-  func isPlanned(at now: Timestamp) -> Bool {
-    trouble.isPlanned || excusedUntil.map { end?.time ?? now <= $0 } == true
+  /// Whether planned work explains it. A node that stopped in order may say so only afterwards.
+  var isPlanned: Bool {
+    let wasBackInTime = end.map { $0.time - since < Trouble.absenceLimit } == true
+    return trouble.isPlanned || (ownNote ?? condition) == Trouble.stopped && wasBackInTime
   }
 
   /// Returns whether a state still has it.
@@ -83,8 +82,8 @@ struct Sign: Hashable, Sendable {
 extension Sign {
   /// Two failures that begin within this time have one cause, such as a switch or the power.
   private static let simultaneous = Duration.seconds(30)
-  /// For this long, a failure, its end or an operator's work causes new alerts.
-  static let aftermath = Duration.seconds(120)
+  /// For this long, a failure or its end causes new alerts.
+  static let aftermath = Trouble.startTime
 
   /// Returns whether both have the same cause, or one causes the other.
   func isRelated(to other: Sign) -> Bool {
