@@ -33,7 +33,7 @@ extension Cluster {
     let new =
       voters.filter { id in !assignments.contains { $0.node == id } }
       + assignments.filter { $0.role == .voter }.map(\.node)
-    if Verdict(self, observation, voters: new, outgoing: voters).takesWrites { return nil }
+    if Verdict(self, observation, voters: new, outgoing: voters).acknowledgesWrites { return nil }
     let unready = controlPlane.filter {
       (voters + new).contains($0.id) && !observation[$0.id].acknowledgesWrites
     }

@@ -9,6 +9,12 @@ package struct Observation: Hashable, Sendable {
   package var troubled: Set<NodeID> = []
   /// Whether there is a leader. Without one, a node knows only its own fitness.
   package var hasLeader = true
+  /// Whether the datastore is full, or refuses its clients; nil to go by the log.
+  package var refusesWrites: Bool?
+  /// Whether the observer leads the datastore, and has committed a write in the last seconds.
+  package var hasRecentCommit = false
+  /// The nodes whose API server has failed its last check. The log records that only later.
+  package var unreadyAPIServers: Set<NodeID> = []
   /// Whether the leader is about to stop.
   package var isLeaderStopping = false
   /// The nodes in contact within the last 30 s. A decision gets the workers only if its command
@@ -43,7 +49,9 @@ package struct Observation: Hashable, Sendable {
       fitness[member.id] = member.replicaLostSince == nil ? .fit : .abstaining
       alive.insert(member.id)
     }
-    for trouble in troubles ?? cluster.troubles.open.map(\.trouble) {
+    let troubles = troubles ?? cluster.troubles.open.map(\.trouble)
+    refusesWrites = troubles.contains { $0.key == .refusal }
+    for trouble in troubles {
       guard let node = trouble.node, let recorded = trouble.fitness, let other = fitness[node]
       else { continue }
       fitness[node] = max(other, recorded)
@@ -62,9 +70,15 @@ package struct Observation: Hashable, Sendable {
     Set(fitness.filter { condition($0.value) }.keys)
   }
 
+  /// Returns whether a node's API server is ready, as recorded and as observed.
+  package func isAPIReady(on member: Member) -> Bool {
+    member.apiserverReady && !member.isSuspected && !unreadyAPIServers.contains(member.id)
+  }
+
   /// Returns this observation as it would be with some nodes switched off.
   package func without(_ nodes: some Sequence<NodeID>) -> Observation {
     var rest = self
+    rest.hasRecentCommit = false
     for node in nodes { rest[node] = .silent }
     return rest
   }

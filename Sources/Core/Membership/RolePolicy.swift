@@ -219,6 +219,10 @@ private struct Plan {
       voters = voters.filter { $0 != yielding } + [successor]
       cause = cause ?? .replaced
     }
+    if voters.count == 1, let server = serverInstead(of: voters[0]) {
+      voters = [server]
+      cause = cause ?? .replaced
+    }
     return cause.map { (inJoinOrder(voters), $0) }
   }
 
@@ -228,6 +232,15 @@ private struct Plan {
     guard id != leader || voters.count == 1 else { return false }
     return staysUnfit(id) && observation[id] == .slow
       || id == leader && observation.isLeaderStopping
+  }
+
+  /// Returns the server that should have the only vote in the place of an arbiter. Otherwise the
+  /// loss of either machine would stop Kubernetes.
+  private func serverInstead(of voter: NodeID) -> NodeID? {
+    guard cluster.node(voter)?.record.isArbiter == true else { return nil }
+    return nonVoters(.ready, besides: [voter]).first { server in
+      !server.record.isArbiter && !(server.id == leader && observation.isLeaderStopping)
+    }?.id
   }
 
   /// The worst readiness with which a node fills a free seat. Only a departure cannot wait.

@@ -1,5 +1,5 @@
-/// What holds in a cluster, and what it may lose. The choice of voters, every report and every
-/// preview ask this one function, so they agree.
+/// What works in a cluster, and what it may lose. The choice of voters, every report, every preview
+/// and the recorder ask this one function, so they agree.
 ///
 /// A voter *counts* if it is observed as fit, and the log has no doubt about it. Only such voters
 /// promise anything. A voter that does not count may still acknowledge, and so keep the cluster
@@ -10,7 +10,14 @@ package struct Verdict: Hashable, Sendable {
   /// The margin of the voters that acknowledge events, or are not observed yet.
   private let acknowledging: FaultTolerance
   /// Whether a majority acknowledges writes in both Raft groups, however slowly.
+  package let acknowledgesWrites: Bool
+  /// Whether the datastore is full, or refuses its clients.
+  package let refusesWrites: Bool
+  /// Whether both groups take writes.
   package let takesWrites: Bool
+  /// The nodes whose API server is ready, in the order of joining; nil unless muster runs
+  /// Kubernetes.
+  package let readyAPIServers: [NodeID]?
   /// The voters that are not observed yet, and about which the log has no doubt; sorted.
   package let unobserved: [NodeID]
 
@@ -36,14 +43,36 @@ package struct Verdict: Hashable, Sendable {
     acknowledging = tolerance {
       observation.hasLeader && (observation[$0].acknowledgesEvents || observation[$0] == .unknown)
     }
-    takesWrites =
+    acknowledgesWrites =
       observation.hasLeader && tolerance { observation[$0].acknowledgesWrites }.hasQuorum
+    refusesWrites = observation.refusesWrites ?? (cluster.troubles[.refusal] != nil)
+    // A voter with a full disk is unfit, but acknowledges writes while its request log has room.
+    let isCommitting = observation.hasRecentCommit && acknowledging.hasQuorum
+    takesWrites = (acknowledgesWrites || isCommitting) && !refusesWrites
+    readyAPIServers =
+      cluster.runsKubernetes
+      ? cluster.apiServers.filter {
+        observation.isAPIReady(on: $0) && observation[$0.id] != .silent
+      }
+      .map(\.id) : nil
     unobserved = all.filter { observation[$0] == .unknown && cluster.node($0)?.isHealthy == true }
       .sorted()
   }
 
-  /// How many more nodes, whichever they are, may fail without stopping either group.
-  package var canLose: Int { counted.canLose }
+  /// Whether the API of Kubernetes answers; true unless muster runs Kubernetes.
+  package var servesAPI: Bool { readyAPIServers?.isEmpty != true }
+
+  /// Whether users can change the cluster and its objects.
+  package var isWorking: Bool { takesWrites && servesAPI }
+
+  /// How many more nodes, whichever they are, may fail without stopping either group or the API.
+  /// Each voter that counts has a copy of the objects.
+  package var canLose: Int { canLose(with: counted) }
+
+  /// Returns the same for another margin of the voters.
+  package func canLose(with voters: FaultTolerance) -> Int {
+    refusesWrites ? 0 : max(0, min(voters.canLose, (readyAPIServers?.count ?? .max) - 1))
+  }
 
   /// Whether there are at least three voters, and any one more may fail.
   package var isHighlyAvailable: Bool { counted.halves[0].voters.count >= 3 && canLose >= 1 }
@@ -52,10 +81,26 @@ package struct Verdict: Hashable, Sendable {
   package var quorumHeld: Bool { acknowledging.hasQuorum }
 
   /// The voters whose loss alone would stop the cluster, sorted.
-  package var critical: [NodeID] { (counted.hasQuorum ? counted : acknowledging).critical }
+  package var criticalVoters: [NodeID] { (counted.hasQuorum ? counted : acknowledging).critical }
+
+  /// Those voters, and the node with the only ready API server; sorted.
+  package var critical: [NodeID] {
+    guard let readyAPIServers, readyAPIServers.count == 1, quorumHeld else { return criticalVoters }
+    return Set(criticalVoters + readyAPIServers).sorted()
+  }
 
   /// The voters that do not count, sorted.
   package var uncounted: [NodeID] {
     Set(counted.halves.flatMap(\.voters)).subtracting(counted.healthy).sorted()
   }
+}
+
+extension Trouble.Key {
+  /// The datastore is full, or refuses its clients.
+  package static let refusal: Trouble.Key = .init("datastore", of: Trouble.wholeCluster)
+}
+
+extension Trouble {
+  /// Whether the verdict depends on it.
+  package var limitsAvailability: Bool { fitness != nil || key == .refusal }
 }

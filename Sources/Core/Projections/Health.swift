@@ -224,7 +224,7 @@ extension HealthFacts {
     guard cluster.runsKubernetes || !problems.isEmpty else { return nil }
     let table = NodeTable(cluster, now: cluster.lastTime, observedHealth: observedHealth)
     let servers = cluster.runsKubernetes ? cluster.apiServers : []
-    let unready = servers.filter { !$0.servesKubernetes(observedHealth) }.map(\.name)
+    let unready = servers.filter { !observedHealth.observation.isAPIReady(on: $0) }.map(\.name)
     let unreported = unready.filter { !silent.contains($0) }
     if !unreported.isEmpty {
       problems.append("no API server is ready on \(joinedList(unreported, "and"))")

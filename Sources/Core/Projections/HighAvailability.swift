@@ -1,7 +1,7 @@
 // `high-availability: yes` means that there are at least three voters and any one more may fail
 // now; it must never be wrong. The log (voters that are not suspected) and the answering node's
 // observation, if there is one, must both support it: a voter that is lost in either counts as
-// lost.
+// lost. Where muster runs Kubernetes, an API server must be left, too.
 
 package import Membership
 import PlainText
@@ -49,8 +49,10 @@ package struct HighAvailability: Hashable, Sendable {
   package var quorumHeld: Bool { verdict.quorumHeld && doubt == nil }
   package var recorded: Assessment
   package var observed: Observed?
-  /// The voters whose loss alone would stop the cluster.
+  /// The nodes whose loss alone would stop the cluster or its API.
   package var critical: [String]
+  /// Nil unless muster runs Kubernetes.
+  package var readyAPIServers: [String]?
   /// The voters that do not count now.
   package var uncounted: [String]
   /// The uncounted voters that are not observed yet.
@@ -69,16 +71,18 @@ package struct HighAvailability: Hashable, Sendable {
     let byLog = Verdict(cluster, Observation(recorded: cluster))
     let verdict = health.map { Verdict(cluster, $0.observation) } ?? byLog
     self.verdict = verdict
-    recorded = summary.assessment(byLog.counted)
+    recorded = summary.assessment(byLog.counted, byLog)
     observed = health.map { health in
       let fit = FaultTolerance(
         voters: summary.voters, outgoing: summary.outgoing,
         healthy: health.observation.nodes { $0 == .fit })
       return Observed(
-        verdict: summary.assessment(fit), by: cluster.name(of: health.observer), age: health.age,
+        verdict: summary.assessment(fit, verdict), by: cluster.name(of: health.observer),
+        age: health.age,
         hasLeader: health.hasLeader)
     }
     critical = summary.names(verdict.critical)
+    readyAPIServers = verdict.readyAPIServers.map(summary.names)
     uncounted = summary.names(verdict.uncounted)
     unobserved = summary.names(verdict.unobserved)
     domains = summary.domains(verdict.counted)
@@ -92,10 +96,13 @@ package struct HighAvailability: Hashable, Sendable {
       } else {
         summary.sentence(verdict)
       }
-    if cluster.controlPlane.count >= 3, cluster.policy.voters >= 3, canLose == 0, unobserved.isEmpty
+    // Arbiters around one API server survive no loss either, however well they are.
+    let isAtBest = cluster.apiServers.count == 1 && verdict.counted.canLose > 0 && verdict.isWorking
+    if cluster.controlPlane.count >= 3, cluster.policy.voters >= 3, canLose == 0,
+      unobserved.isEmpty,
+      !isAtBest
     {
-      warning = summary.warning(
-        critical, quorumHeld: quorumHeld, hasLeader: health?.hasLeader ?? true)
+      warning = summary.warning(verdict, hasLeader: health?.hasLeader ?? true)
     }
   }
 }
@@ -107,8 +114,9 @@ extension HighAvailability {
     verdict: Assessment, critical: [String]
   ) {
     let summary = VoterSummary(cluster)
-    let counted = Verdict(cluster, observation ?? Observation(recorded: cluster)).counted
-    return (summary.assessment(counted), summary.names(counted.critical))
+    let verdict = Verdict(cluster, observation ?? Observation(recorded: cluster))
+    let critical = verdict.counted.hasQuorum ? verdict.critical : []
+    return (summary.assessment(verdict.counted, verdict), summary.names(critical))
   }
 }
 
@@ -129,11 +137,11 @@ private struct VoterSummary {
     outgoing = cluster.outgoingVoters
   }
 
-  func assessment(_ tolerance: FaultTolerance) -> HighAvailability.Assessment {
-    HighAvailability.Assessment(
-      isHighlyAvailable: voters.count >= 3 && tolerance.canLose >= 1,
-      canLose: tolerance.canLose, quorumHeld: tolerance.hasQuorum,
-      healthy: names(tolerance.healthy))
+  func assessment(_ tolerance: FaultTolerance, _ verdict: Verdict) -> HighAvailability.Assessment {
+    let canLose = verdict.canLose(with: tolerance)
+    return HighAvailability.Assessment(
+      isHighlyAvailable: voters.count >= 3 && canLose >= 1, canLose: canLose,
+      quorumHeld: tolerance.hasQuorum, healthy: names(tolerance.healthy))
   }
 
   /// Returns the nodes' names in the order of joining.
@@ -142,10 +150,15 @@ private struct VoterSummary {
     return members + ids.filter { cluster.node($0) == nil }.map { cluster.name(of: $0) }
   }
 
-  func warning(_ critical: [String], quorumHeld: Bool, hasLeader: Bool) -> String {
+  func warning(_ verdict: Verdict, hasLeader: Bool) -> String {
+    let critical = names(verdict.critical)
     let advice = "see: muster status"
     guard hasLeader else { return "no contact to a leader: nothing can be changed (\(advice))" }
-    guard quorumHeld else { return "the quorum is lost: nothing can be changed (\(advice))" }
+    guard verdict.quorumHeld else {
+      return "the quorum is lost: nothing can be changed (\(advice))"
+    }
+    guard verdict.takesWrites else { return "the datastore takes no writes (\(advice))" }
+    guard verdict.servesAPI else { return "no API server is ready (\(advice))" }
     guard !critical.isEmpty else { return "not one more node can be lost (\(advice))" }
     return "not one more node can be lost: losing \(joinedList(critical, "or")) stops the cluster"
       + " (\(advice))"
@@ -154,9 +167,16 @@ private struct VoterSummary {
   func sentence(_ verdict: Verdict) -> String {
     let tolerance = verdict.counted
     let quorumHeld = verdict.quorumHeld
+    if quorumHeld, verdict.refusesWrites {
+      return "can lose: nothing, the datastore takes no writes"
+    }
     // Too few voters count, but enough of them still acknowledge events.
     let isWeak = quorumHeld && !tolerance.hasQuorum
-    var parts = [isWeak ? "can lose: 0 more nodes" : lossSentence(tolerance)]
+    let isLimited = isWeak || verdict.canLose < tolerance.canLose
+    var parts = [
+      isLimited ? "can lose: \(counted(verdict.canLose, "more node"))" : lossSentence(tolerance)
+    ]
+    if quorumHeld, let limit = apiLimit(verdict) { parts.append(limit) }
     let lost = names(verdict.uncounted)
     if !lost.isEmpty, quorumHeld {
       parts.append("\(joinedList(lost, "and")) \(lost.count == 1 ? "does" : "do") not count now")
@@ -164,6 +184,17 @@ private struct VoterSummary {
     if let crowded = crowdedDomain(tolerance) { parts.append(crowded) }
     if !outgoing.isEmpty { parts.append("the voters are changing") }
     return parts.joined(separator: " · ")
+  }
+
+  /// Describes the API servers if they survive fewer losses than the voters, or other ones.
+  private func apiLimit(_ verdict: Verdict) -> String? {
+    guard let ready = verdict.readyAPIServers else { return nil }
+    guard let first = ready.first else { return "no API server is ready" }
+    if ready.count == 1, !verdict.criticalVoters.contains(first) {
+      return "losing \(cluster.name(of: first)), the only ready API server, stops Kubernetes"
+    }
+    return verdict.canLose < verdict.counted.canLose
+      ? "only \(joinedList(names(ready), "and")) have a ready API server" : nil
   }
 
   private func lossSentence(_ tolerance: FaultTolerance) -> String {

@@ -71,7 +71,7 @@ package struct LaterEvidence: Sendable {
       }
     case .clusterRecovered, .clusterImported: addGap(from: previous)
     case .nodeSuspected(let suspected): suspicions.append((suspected.node, recorded.index, time))
-    case .trouble(.began(let trouble)) where trouble.fitness != nil:
+    case .trouble(.began(let trouble)) where trouble.limitsAvailability:
       beginnings.append(OpenTrouble(trouble, at: recorded.index))
     case .trouble(.ended(let note, let end)) where note.isNote: add(note, until: end)
     default: break

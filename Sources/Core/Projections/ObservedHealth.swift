@@ -39,7 +39,7 @@ package struct ObservedHealth: Hashable, Sendable {
   /// Why no leader is elected; nil if there is one, or if nodes are simply unreachable.
   package var stalledElection: StalledElection?
   /// Nil unless muster runs Kubernetes.
-  package var kubernetes: ObservedKubernetes?
+  package private(set) var kubernetes: ObservedKubernetes?
 
   package init(
     observer: NodeID, observation: Observation, observations: [NodeID: NodeObservation] = [:],
@@ -50,6 +50,13 @@ package struct ObservedHealth: Hashable, Sendable {
     self.observations = observations
     self.age = age
     self.stalledElection = stalledElection
+  }
+
+  /// Adds what is observed of Kubernetes.
+  package mutating func add(_ kubernetes: ObservedKubernetes, in cluster: Cluster) {
+    self.kubernetes = kubernetes
+    guard let ready = kubernetes.readyServers else { return }
+    observation.unreadyAPIServers = Set(cluster.apiServers.map(\.id)).subtracting(ready)
   }
 
   /// Whether the observer heard from a leader within two election timeouts. A leader must have

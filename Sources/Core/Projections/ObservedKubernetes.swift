@@ -32,13 +32,6 @@ package struct ObservedKubernetes: Hashable, Sendable {
   }
 }
 
-extension Member {
-  /// Returns whether its API server is ready, as recorded and, where possible, as observed.
-  func servesKubernetes(_ health: ObservedHealth?) -> Bool {
-    apiserverReady && !isSuspected && health?.kubernetes?.readyServers?.contains(id) != false
-  }
-}
-
 extension NodeTable {
   /// Says which Nodes are not Ready and why, in one sentence for each reason.
   package var reasons: [String] {

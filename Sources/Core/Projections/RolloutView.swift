@@ -34,24 +34,21 @@ package struct RolloutView: Sendable {
     guard !skips(step), let member = cluster.node(step.node) else { return nil }
     guard isInContact(member) else { return "\(member.name) is out of contact" }
     guard member.isControlPlane, !rollout.plan.isForced else { return nil }
-    if step.component == nil {
-      let observation = health?.observation ?? Observation(recorded: cluster)
-      if let voter = cluster.voters.first(where: { $0 != member.id && observation[$0] != .fit }) {
-        return "the voter \(cluster.name(of: voter)) is not healthy"
-      }
+    let observation = health?.observation ?? Observation(recorded: cluster)
+    let uncounted = Verdict(cluster, observation).uncounted
+    if step.component == nil, let voter = uncounted.first(where: { $0 != member.id }) {
+      return "the voter \(cluster.name(of: voter)) is not healthy"
     }
-    func serves(_ server: Member) -> Bool {
-      server.servesKubernetes(health)
-    }
-    guard [nil, .apiserver].contains(step.component), member.runs(.apiserver), serves(member)
+    guard [nil, .apiserver].contains(step.component), member.runs(.apiserver),
+      observation.isAPIReady(on: member)
     else { return nil }
     let others = cluster.apiServers.filter { $0.id != member.id }
     // The last one to have had its turn may count for the proxies only some seconds later.
     let last = others.first { $0.id == rollout.position.step?.node && isInContact($0) }
-    if let last, !serves(last), !rollout.isReverting {
+    if let last, !observation.isAPIReady(on: last), !rollout.isReverting {
       return "the API server on \(last.name) does not serve yet"
     }
-    return others.isEmpty || others.contains(where: serves)
+    return others.isEmpty || Verdict(cluster, observation.without([member.id])).servesAPI
       ? nil : "only the API server on \(member.name) serves"
   }
 

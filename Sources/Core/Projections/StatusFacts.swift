@@ -53,6 +53,7 @@ extension ObservedHealth {
   /// leader's report has them only a moment later.
   package func including(_ datastore: DatastoreCondition?, in cluster: Cluster) -> ObservedHealth {
     var health = self
+    if let datastore { health.observation.refusesWrites = !datastore.refusals.isEmpty }
     for fault in datastore?.failures ?? [] {
       guard let id = fault.node.flatMap({ cluster.node(named: $0) })?.id else { continue }
       let reported: Fitness = fault.isOne(of: .tooSlow) ? .slow : .noDatastore

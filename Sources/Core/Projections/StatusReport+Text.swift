@@ -33,10 +33,10 @@ extension StatusReport {
     let condition = datastoreCondition ?? DatastoreCondition()
     for failure in condition.failures { text += screen.marked(failure.text, .failed) + "\n" }
     let mark: ScreenMark =
-      !highAvailability.verdict.quorumHeld
+      !highAvailability.verdict.quorumHeld || highAvailability.verdict.refusesWrites
       ? .failed : highAvailability.canLose > 0 ? .good : .warning
     text += screen.marked(highAvailability.sentence, mark) + "\n"
-    if let reason = stalledElection { text += "  \(reason)\n" }
+    for case let line? in [stalledElection, voterAdvice] { text += "  \(line)\n" }
     for remark in condition.remarks { text += screen.marked(remark.text, .warning) + "\n" }
     for alert in alerts { text += screen.marked(alert.text, .warning) + "\n" }
     for trouble in problems { text += "  \(trouble.sentence)\n" }

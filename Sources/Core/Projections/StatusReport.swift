@@ -61,6 +61,8 @@ package struct StatusReport: Hashable, Sendable {
   package let rollout: String?
   /// The flags in `args/` by which nodes differ.
   package let differences: [String]
+  /// Names the setting with which the servers would survive two losses; nil if there is none.
+  let voterAdvice: String?
   /// Who holds the address of the API, and which machines are down, each in a sentence.
   let failover: [String]
   /// Nil for a replayed state.
@@ -103,6 +105,11 @@ package struct StatusReport: Hashable, Sendable {
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
     rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
     differences = state.setup.differences(in: state)
+    let servers = state.controlPlane.count
+    voterAdvice =
+      health != nil && servers >= 5 && state.policy.voters == 3
+      ? "3 of \(servers) servers vote; to survive the loss of two at once: muster set voters=5"
+      : nil
     failover = Self.failover(in: state)
     backup = facts.backup
     stakes = facts.stakes
@@ -128,7 +135,8 @@ package struct StatusReport: Hashable, Sendable {
     guard facts.hasRealAPIServers || servers.contains(where: \.record.hasKubernetes) else {
       return .membershipOnly
     }
-    return .servers(ready: servers.count { $0.servesKubernetes(health) }, total: servers.count)
+    let observation = health?.observation ?? Observation(recorded: facts.cluster)
+    return .servers(ready: servers.count(where: observation.isAPIReady), total: servers.count)
   }
 
   private static func pendingChange(in state: Cluster) -> String? {

@@ -87,7 +87,8 @@ package struct VoteHandover: Hashable, Sendable {
   ) {
     let name = member.name
     let others = cluster.controlPlane.filter { $0.id != member.id }
-    guard others.isEmpty || Verdict(cluster, observation.without([member.id])).takesWrites else {
+    let without = Verdict(cluster, observation.without([member.id]))
+    guard others.isEmpty || without.acknowledgesWrites else {
       outcome = .indispensable
       mayImprove = true
       let obstacles = others.compactMap { other in
@@ -102,9 +103,19 @@ package struct VoteHandover: Hashable, Sendable {
         + "end its maintenance: muster maintenance exit \(name)"
       return
     }
+    if !without.servesAPI, observation.isAPIReady(on: member), cluster.apiServers.count > 1 {
+      outcome = .indispensable
+      mayImprove = true
+      sentence =
+        "do not switch off \(name): it has the only ready API server, so Kubernetes stops without "
+        + "it. To end its maintenance: muster maintenance exit \(name)"
+      return
+    }
     guard member.datastoreRole == .voter else {
       let borrower = member.voteLentTo.map { "\(cluster.name(of: $0)) votes in its place" }
-      sentence = "\(name) may be switched off: \(borrower ?? "it holds no vote")"
+      sentence =
+        "\(name) may be switched off: \(borrower ?? "it holds no vote")"
+        + (without.servesAPI ? "" : "; while it is off, no API server is ready")
       return
     }
     let leads = cluster.leader == member.id
@@ -114,7 +125,7 @@ package struct VoteHandover: Hashable, Sendable {
     let away = cluster.controlPlane.filter { $0.maintenance != nil }.map(\.id)
     let rest = Verdict(cluster, observation.without(away))
     let cost =
-      if !rest.takesWrites {
+      if !rest.acknowledgesWrites || !rest.servesAPI && !others.isEmpty {
         "if all nodes in maintenance are switched off, the cluster stops"
       } else if rest.canLose == 0 {
         "while it is off, not one more node can be lost"

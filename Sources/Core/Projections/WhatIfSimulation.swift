@@ -40,6 +40,7 @@ package struct WhatIfSimulation {
     // If enough voters are there, one of them is elected.
     observation.hasLeader = true
     observation.clock = nil
+    observation.hasRecentCommit = false
     self.observation = observation
     initial = observation
     electIfLeaderIsGone()
@@ -122,8 +123,11 @@ package struct WhatIfSimulation {
     observation[id] = .fit
     observation.formats[id] = UInt32(EventType.newestFormat)
     settle()
+    // It runs what the other servers run.
+    let peer = cluster.apiServers.first { $0.record.kubernetes != nil }
     let report = EndpointRefreshed(
-      node: id, endpoints: endpoints, apiserverReady: true, version: version)
+      node: id, endpoints: endpoints, apiserverReady: true, version: peer?.record.version ?? version
+    )
     decide(.refreshEndpoints(report), addsStep: false)
   }
 

@@ -50,6 +50,9 @@ struct TroubleRecorder: Sendable {
   /// This node's note, and how many more times it is sent.
   var note: (request: Request, attempts: Int)?
 
+  /// Why the datastore refuses writes, as the host reports it.
+  var refusal: Trouble? { reported.first { $0.key == .refusal } }
+
   init(contact: LeaderContact?, at start: Timestamp) {
     self.contact = contact
     self.start = start
@@ -77,7 +80,8 @@ extension Replica {
   mutating func recordTrouble() {
     if raft.leader != nil { troubleRecorder.hasKnownLeader = true }
     guard now.monotonic >= troubleRecorder.nextCheck else { return }
-    let observation = isLeader ? leaderObservation() : self.observation
+    var observation = isLeader ? leaderObservation() : self.observation
+    observation.refusesWrites = troubleRecorder.refusal != nil
     let verdict = Verdict(cluster, observation)
     let isRecorded = followContact(observation, verdict)
     // A node that has just joined or started may be asked to lead at any time.
@@ -207,10 +211,12 @@ extension Replica {
     let nodes = unfitServers(observation, since: since) + silentWorkers
     var failing = nodes + troubleRecorder.reported
     if !verdict.takesWrites, verdict.unobserved.isEmpty {
+      let refusal = troubleRecorder.refusal
       failing.append(
         Trouble(
           Trouble.Key(Trouble.writes, of: Trouble.wholeCluster),
-          cause: "too few voters acknowledge writes", fix: "muster status", since: now.wall))
+          cause: refusal?.cause ?? "too few voters acknowledge writes",
+          fix: refusal?.fix ?? "muster status", since: now.wall))
     }
     let silent = nodes.filter { $0.fitness == nil || $0.fitness == .silent }.compactMap(\.node)
     let events = ledger.update(failing, silent: Set(silent), in: state, at: now)

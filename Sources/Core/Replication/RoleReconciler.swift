@@ -98,7 +98,7 @@ struct RoleReconciler: Sendable {
     // If all disks turn slow, all nodes must have time to notice that before a vote moves.
     let onset = max(replica.suspectDelay, AppendWatch.limit)
     troubles.update(
-      observation.fitness, takesWrites: Verdict(replica.cluster, observation).takesWrites,
+      observation.fitness, takesWrites: Verdict(replica.cluster, observation).acknowledgesWrites,
       at: replica.now.monotonic, onset: onset, recovery: max(replica.recoverDelay, onset))
   }
 

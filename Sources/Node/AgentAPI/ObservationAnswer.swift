@@ -10,6 +10,7 @@ package struct ObservationAnswer: Codable, Sendable {
   private var alive: [String]
   private var formats: [String: UInt32]
   private var hasLeader: Bool
+  private var unreadyAPIServers: [String]?
 
   package init(_ observation: Observation, by observer: String) {
     self.observer = observer
@@ -18,6 +19,7 @@ package struct ObservationAnswer: Codable, Sendable {
     alive = observation.alive.sorted().map(\.description)
     formats = Dictionary(uniqueKeysWithValues: observation.formats.map { ("\($0)", $1) })
     hasLeader = observation.hasLeader
+    unreadyAPIServers = observation.unreadyAPIServers.sorted().map(\.description)
   }
 
   /// The observation, without entries whose id is malformed.
@@ -30,6 +32,7 @@ package struct ObservationAnswer: Codable, Sendable {
       formats: byNode(formats))
     observation.troubled = Set(troubled.compactMap { NodeID($0) })
     observation.hasLeader = hasLeader
+    observation.unreadyAPIServers = Set((unreadyAPIServers ?? []).compactMap { NodeID($0) })
     return observation
   }
 }

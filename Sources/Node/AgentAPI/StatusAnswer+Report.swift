@@ -14,6 +14,7 @@ extension StatusAnswer {
     summary = availability.sentence
     critical = availability.critical
     uncounted = availability.uncounted
+    readyAPIServers = availability.readyAPIServers
     failureDomains = availability.domains.map {
       Domain(name: $0.name, voters: $0.voters, healthy: $0.healthy, critical: $0.isCritical)
     }

@@ -75,6 +75,8 @@ package struct StatusAnswer: Codable, Sendable {
   package var summary: String
   package var critical: [String]
   package var uncounted: [String]
+  /// Left out unless muster runs Kubernetes.
+  package var readyAPIServers: [String]?
   package var failureDomains: [Domain]
   package var recorded: Assessment
   package var observed: Assessment?
@@ -111,14 +113,18 @@ package struct StatusAnswer: Codable, Sendable {
   package var backup: BackupReport?
   package var nodes: [Node]
 
-  /// Why no further node should be restarted yet; nil once the datastore is healthy and every
-  /// voter counts. Clusters with one or two control-plane nodes tolerate no failure, so high
-  /// availability is not required.
+  /// Why no further node should be restarted yet; nil once the datastore is healthy, every voter
+  /// counts and two API servers are ready. A cluster with fewer than three voters, or with one API
+  /// server, tolerates no failure, so high availability is not required.
   package var restartObstacle: String? {
     if let obstacle = datastore?.obstacle { return obstacle }
     guard leader != nil, confirmed else { return "no leader has confirmed the state yet" }
     guard uncounted.isEmpty else {
       return "\(joinedList(uncounted, "and")) \(uncounted.count == 1 ? "does" : "do") not count now"
+    }
+    let servers = nodes.count { $0.datastoreRole != nil && $0.arbiter != true }
+    if let ready = readyAPIServers, ready.count < 2, servers >= 2, masters.count >= 3 {
+      return ready.first.map { "only \($0) has a ready API server" } ?? "no API server is ready"
     }
     return pending
   }

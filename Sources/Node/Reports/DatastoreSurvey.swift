@@ -21,14 +21,16 @@ package struct DatastoreSurvey: Sendable {
     self.answers = answers
   }
 
-  /// A node that lacks more entries is far behind.
-  static let lagLimit: UInt64 = 1_000
   /// The time in which an election ends, and a new leader hears from all nodes.
   static let electionPeriod = Duration.seconds(5)
 
+  private static let sizeCondition = ConditionID("datastore-size", kind: Alert.datastore)
+
   /// What the answers mean.
   package var condition: DatastoreCondition {
-    let nodes = cluster.controlPlane.compactMap { ownProblem(of: $0) ?? followerProblem(of: $0) }
+    let nodes = cluster.controlPlane.compactMap {
+      ownProblem(of: $0) ?? contactProblem(of: $0) ?? missingCopy(of: $0)
+    }
     let ofNodes = DatastoreCondition(problems: nodes)
     let faulty = ofNodes.failures.map(\.node)
     let lacksVoter = cluster.nodes(.voter).contains { !isPresent($0) || faulty.contains($0.name) }
@@ -40,13 +42,16 @@ package struct DatastoreSurvey: Sendable {
       leader: leader, problems: shared + nodes + outvoted + slowDisks, hasMajority: !isStopped)
   }
 
-  /// What the log should record: why the datastore takes no writes, or lacks a server.
+  /// What the log should record: why the datastore takes no writes, soon will not, or lacks a server.
   package var troubles: [Alert] {
     let condition = condition
     let faults = condition.problems.filter {
       $0.isOne(of: .diverged, .failed, .diskFull, .lostObjects, .tooSlow)
     }
-    return condition.refusals
+    let size = condition.problems.filter { $0.isOne(of: .nearlyFull) }.map {
+      Alert(Self.sizeCondition, text: $0.text, fix: $0.fix ?? "muster status")
+    }
+    return condition.refusals + size
       + cluster.controlPlane.compactMap { member in
         guard let fault = faults.first(where: { $0.node == member.name }) else { return nil }
         var alert = Alert(
@@ -205,8 +210,8 @@ package struct DatastoreSurvey: Sendable {
     }
   }
 
-  /// Returns what is wrong between a node and the datastore's leader.
-  private func followerProblem(of member: Member) -> Problem? {
+  /// Returns the problem of a node that has no contact to the datastore's leader.
+  private func contactProblem(of member: Member) -> Problem? {
     let name = member.name
     let answer = answers[member.id]
     // A node that has just joined may not answer yet, and has no vote yet.
@@ -214,19 +219,24 @@ package struct DatastoreSurvey: Sendable {
       answer != nil || member.datastoreRole == .voter
     else { return nil }
     let seen = leaderAnswer?.members.first { $0.name == name }
-    let fix = "muster doctor on \(name) says what is wrong there"
-    if seen?.inContact == false || answer != nil && answer?.leader == nil {
-      return answer?.hasNewLeadership == true || leaderAnswer?.hasNewLeadership == true
-        ? Problem(.pending, on: name, "\(name) has no contact to the datastore's leader yet")
-        : Problem(
-          .noContact, on: name,
-          "\(name) takes no part in the datastore, which lost contact with it",
-          fix: fix)
+    guard seen?.inContact == false || answer != nil && answer?.leader == nil else { return nil }
+    return answer?.hasNewLeadership == true || leaderAnswer?.hasNewLeadership == true
+      ? Problem(.pending, on: name, "\(name) has no contact to the datastore's leader yet")
+      : Problem(
+        .noContact, on: name, "\(name) takes no part in the datastore, which lost contact with it",
+        fix: "muster doctor on \(name) says what is wrong there")
+  }
+
+  /// Returns the problem of a node that is unfit in the datastore without a fault of its own.
+  private func missingCopy(of member: Member) -> Problem? {
+    guard leader != nil, health.observation[member.id] == .noDatastore else { return nil }
+    let name = member.name
+    guard leaderAnswer?.members.first(where: { $0.name == name })?.lag ?? 0 > 0 else {
+      return Problem(.pending, on: name, "\(name) is not known to have all objects yet")
     }
-    guard let lag = seen?.lag, lag > Self.lagLimit else { return nil }
     return Problem(
-      .behind, on: name, "\(name) is more than \(Self.lagLimit) entries behind in the datastore",
-      fix: fix)
+      .behind, on: name, "\(name) does not have all objects yet",
+      fix: "wait: muster datastore status shows how many entries it lacks")
   }
 
   private var outvoted: [Problem] {

@@ -129,8 +129,8 @@ extension PromiseTrial {
     }
     let truth = world.truth
     let actual = world.leader?.running.map { Verdict(truth, $0.replica.observation) }
-    guard expected.takesWrites else {
-      if actual?.takesWrites == true, refusal == nil, state == nil {
+    guard expected.acknowledgesWrites else {
+      if actual?.acknowledgesWrites == true, refusal == nil, state == nil {
         fail(.preview, "the cluster goes on after the \(act), against the preview")
       }
       return
@@ -140,7 +140,7 @@ extension PromiseTrial {
     let namesVoters =
       truth.leader == preview.cluster.leader && !(hadElection && phase.longestSync >= second)
     if namesVoters { objects.count("promises: previews name the voters") }
-    guard actual?.takesWrites == true, actual?.canLose == expected.canLose,
+    guard actual?.acknowledgesWrites == true, actual?.canLose == expected.canLose,
       truth.voters.count == preview.cluster.voters.count,
       !namesVoters || truth.voters == preview.cluster.voters
     else {

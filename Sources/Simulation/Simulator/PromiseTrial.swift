@@ -88,7 +88,8 @@ struct PromiseTrial {
       objects.isUntroubled($0.index) || objects.has(.slowSyncs, $0.index)
     }
     guard members.contains(where: { isFit($0) == false }), working > truth.voters.count / 2,
-      world.leader?.running.map({ Verdict(truth, $0.replica.observation).takesWrites }) == true,
+      world.leader?.running.map({ Verdict(truth, $0.replica.observation).acknowledgesWrites })
+        == true,
       let standby = members.first(where: {
         isFit($0) == true && !truth.voters.contains($0.id)
       })
@@ -160,7 +161,7 @@ struct PromiseTrial {
       let replica = node.running?.replica
     else { return }
     let status = HighAvailability(replica.cluster, observedHealth: replica.observedHealth)
-    guard status.verdict.takesWrites else { return }
+    guard status.verdict.acknowledgesWrites else { return }
     objects.count(status.canLose > 0 ? "promises: can lose" : "promises: takes writes")
     if status.canLose > 0 { objects.counts["worlds that test can lose"] = 1 }
     // It is worst to lose those that work.

@@ -6,7 +6,7 @@ import Projections
 
 extension EventHistory {
   /// The types of event that can change availability.
-  static let availabilityTypes = EventType.changing([.datastoreRoles, .health])
+  static let availabilityTypes = EventType.changing([.datastoreRoles, .health, .endpoints])
 
   /// Returns the newest event up to an index that changed availability.
   func lastChange(

@@ -92,6 +92,7 @@ package struct WhatIf: Sendable {
     package var canLose: Int
     package var quorumHeld: Bool
     package var takesWrites: Bool
+    package var servesAPI: Bool
     package var sentence: String
     package var voters: [String]
     package var standbys: [String]
@@ -120,12 +121,14 @@ package struct WhatIf: Sendable {
     [meanwhile, after].contains { $0.map(before.losesQuorum) ?? false }
       || refusals.contains { $0.preventsLoss }
   }
+  /// Whether the change takes the last ready API server away, for a while or for good.
+  private var losesAPI: Bool { before.servesAPI && !(meanwhile ?? after).servesAPI }
   /// Whether the change costs high availability, the quorum or the last API server. Losing the
   /// third voter counts too: with three in contact, the cluster is highly available again.
   package var costsAvailability: Bool {
     before.isHighlyAvailable && !after.isHighlyAvailable
       || !removesLostNode && before.voters.count >= 3 && after.voters.count < 3
-      || before.losesQuorum(to: after)
+      || before.losesQuorum(to: after) || losesAPI
       || !before.endpoints.isEmpty && after.endpoints.isEmpty
   }
   /// Whether the change removes a node that is lost: without force, one that is alive is not
@@ -133,7 +136,7 @@ package struct WhatIf: Sendable {
   private var removesLostNode = false
   /// The command's exit code; 3 also if the quorum was lost before.
   package var exitCode: ExitStatus {
-    losesQuorum || !after.quorumHeld ? .dangerous : refusals.last?.exitCode ?? .success
+    losesQuorum || losesAPI || !after.quorumHeld ? .dangerous : refusals.last?.exitCode ?? .success
   }
 
   /// - Parameters:
@@ -247,6 +250,8 @@ package struct WhatIf: Sendable {
     } else if losesQuorum {
       let isBack = !before.losesQuorum(to: after) && meanwhile.map(before.losesQuorum) == true
       text += "  This would cost the quorum\(isBack ? " while it lasts" : " or the last copy").\n"
+    } else if losesAPI {
+      text += "  This would stop Kubernetes: no other API server is ready.\n"
     }
     if let lastCopy { text += "  \(lastCopy.warning)\n" }
     return text
@@ -287,7 +292,8 @@ extension WhatIfSimulation {
     let available = HighAvailability(cluster, observedHealth: health)
     return WhatIf.ClusterSummary(
       isHighlyAvailable: available.isHighlyAvailable, canLose: available.canLose,
-      quorumHeld: available.quorumHeld, takesWrites: available.verdict.takesWrites,
+      quorumHeld: available.quorumHeld, takesWrites: available.verdict.acknowledgesWrites,
+      servesAPI: available.verdict.servesAPI,
       sentence: available.sentence, voters: cluster.nodes(.voter).map(\.name),
       standbys: cluster.nodes(.standby).map(\.name),
       endpoints: EndpointList(cluster).apiservers.map(\.description))

@@ -12,7 +12,7 @@ extension Why {
     let available = HighAvailability(state)
     let then = HighAvailability(state, past: past)
     var verdict = ["high-availability: \(then.answer)", then.sentence]
-    verdict += past.troubles.filter { $0.trouble.fitness != nil }.map(\.trouble.sentence)
+    verdict += past.troubles.map(\.trouble).filter(\.limitsAvailability).map(\.sentence)
     let change = try history.lastChange(ofAvailabilityAtOrBefore: state.lastIndex)
     if let change {
       verdict.append(

@@ -33,7 +33,7 @@ import Testing
       observer: NodeID(1), hasLeader: true, fit: Set(alive).subtracting([NodeID(4)]),
       observations: Dictionary(
         uniqueKeysWithValues: alive.map { ($0, .init(ready: true, contactAge: .milliseconds(5))) }))
-    health.kubernetes = ObservedKubernetes(nodes: nodes, readyServers: servers)
+    health.add(ObservedKubernetes(nodes: nodes, readyServers: servers), in: cluster)
     let facts = HealthFacts(
       cluster: cluster, observedHealth: health, isConfirmed: true,
       replicas: (1...3).map { (n: Int) in

@@ -96,7 +96,9 @@ struct DatastoreSurveyTests {
     case .diskFull: survey.answers[Self.n3]?.disk = .full
     case .lostObjects: survey.answers[Self.n3]?.disk = .lostObjects
     case .noContact: survey.answers[Self.n1]?.members[2].inContact = false
-    case .behind: survey.answers[Self.n1]?.members[2].lag = DatastoreSurvey.lagLimit + 1
+    case .behind:
+      survey.health.observation[Self.n3] = .noDatastore
+      survey.answers[Self.n1]?.members[2].lag = 1
     case .pending: survey.answers[Self.n3] = DatastoreAnswer(state: .starting, socket: "")
     case .notBegun:
       survey = self.survey(by: survey.health.observer, isFounded: false)

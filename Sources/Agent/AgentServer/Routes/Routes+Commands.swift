@@ -167,9 +167,9 @@ extension Routes {
     let node = try agent.controlPlane("keep roles")
     var gracePeriod = Deadline(after: .seconds(5))
     while true {
-      let (cluster, observation) = await node.driver.withReplica { ($0.cluster, $0.observation) }
+      let (cluster, health) = await node.observed()
       guard let member = cluster.node(matching: target) else { return nil }
-      let handover = VoteHandover(member, cluster, observation)
+      let handover = VoteHandover(member, cluster, health.observation)
       if cluster.lastIndex < index {
         guard !deadline.hasPassed else {
           throw APIError.timedOut(

@@ -108,6 +108,6 @@ enum JoinRules {
   /// Returns the server on which a cluster of two depends, if a third server would end that.
   static func onlyVoterOfTwo(in cluster: Cluster, _ observation: Observation) -> NodeID? {
     guard cluster.controlPlane.count == 2, cluster.policy.voters >= 3 else { return nil }
-    return Verdict(cluster, observation).critical.first
+    return Verdict(cluster, observation).criticalVoters.first
   }
 }

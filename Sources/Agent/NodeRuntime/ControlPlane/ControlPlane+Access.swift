@@ -76,9 +76,9 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
   package func observed() async -> (cluster: Cluster, health: ObservedHealth) {
     var (cluster, health) = await driver.withReplica { ($0.cluster, $0.observedHealth) }
     if cluster.runsKubernetes {
-      health.kubernetes =
-        kubernetes.value?.observed(in: cluster)
-        ?? ObservedKubernetes(nodes: .unknown("the agent is starting"))
+      let observed = kubernetes.value?.observed(in: cluster)
+      health.add(
+        observed ?? ObservedKubernetes(nodes: .unknown("the agent is starting")), in: cluster)
     }
     return (cluster, health)
   }

@@ -128,6 +128,8 @@ extension DatastoreReplica {
       rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
       condition: condition)
     progress.begunIndex = position.rolesIndex
+    progress.hasRecentCommit =
+      isLeader && lastCommit.map { now < $0.time + DatastoreProgress.interval * 2 } == true
     progress.isRepeated = true
     return progress
   }

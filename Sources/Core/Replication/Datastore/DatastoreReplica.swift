@@ -120,6 +120,8 @@ package struct DatastoreReplica: Sendable {
   /// How often the current transfer of leadership has been renewed.
   var transferRenewals = 0
   var isDiskFull = false
+  /// The newest entry that this node has committed as the leader.
+  var lastCommit: (index: Index, time: Instant)?
   var appendWatch = AppendWatch()
   var abstention = DatastoreAbstention()
   var peers: DatastorePeers
@@ -271,6 +273,7 @@ package struct DatastoreReplica: Sendable {
     } while haltReason == nil && rounds < 64
       && (raft.hasEffects || raft.leader != nil && submissions.canSend(at: now))
     followLeadership()
+    if isLeader, raft.commitIndex != lastCommit?.index { lastCommit = (raft.commitIndex, now) }
     sendNotes()
     defer { effects = DatastoreEffects() }
     effects.halt = haltReason
