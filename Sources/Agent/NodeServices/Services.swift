@@ -94,6 +94,7 @@ package struct Services: Sendable {
     let predecessor = (try? Succession.load(agent.directory)).flatMap {
       $0.proof.cluster == file.cluster ? $0 : nil
     }
+    let healthWatch = HealthWatch(agent, node, clock: clock)
     return [
       MembershipCheck(
         cluster: file.cluster, contact: { (state.timeWithoutLeader, state.hasFlappingLinks) },
@@ -137,21 +138,23 @@ package struct Services: Sendable {
           return await node.report(agent.settings, isReady: nil, timeout: .seconds(30))
         }, pause: { .milliseconds(100) }, refusal: "this node's addresses were not recorded",
         clock: clock, logger: logger),
-      troubleReporter(node),
+      healthWatch, troubleReporter(node, healthWatch),
     ] + loops(keepers(of: node), for: .controlPlane(node))
   }
 
-  private func troubleReporter(_ node: ControlPlane) -> TroubleReporter {
+  private func troubleReporter(_ node: ControlPlane, _ health: HealthWatch) -> TroubleReporter {
     TroubleReporter(
       alerts: {
         guard node.appliedState.leader == node.context.file.nodeID else { return [] }
         let datastore = await DatastoreQueries(agent).datastoreTroubles(node)
-        // Machines that are left over from a preceding cluster are no fault.
-        return datastore + agent.board.alerts.filter { $0.kind != Alert.predecessor }
+        // Machines that are left over from a preceding cluster are no fault, and only the survey
+        // speaks for the datastore.
+        return datastore + health.alerts
+          + agent.board.alerts.filter { $0.kind != Alert.predecessor && $0.kind != Alert.datastore }
           + agent.board.absences
       },
       report: { node.driver.post(.alerts($0)) },
-      lostContact: { await node.driver.withReplica(\.lostContact) },
+      contact: { await node.driver.withReplica(\.contactToStore) },
       store: { try await ContactFile.store($0, in: node.context.directory) }, clock: clock,
       logger: logger)
   }

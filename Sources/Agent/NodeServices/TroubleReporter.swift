@@ -5,12 +5,12 @@ import Projections
 import Replication
 
 /// Does what the replica cannot do to record trouble: it passes on the conditions that fail, and
-/// keeps the last contact to a leader on disk while there is none.
+/// keeps the last contact to a leader on disk.
 struct TroubleReporter: NodeService {
   /// Returns what fails; nothing unless this node leads.
   let alerts: @Sendable () async -> [Alert]
   let report: @Sendable ([Alert]) -> Void
-  let lostContact: @Sendable () async -> LeaderContact?
+  let contact: @Sendable () async -> LeaderContact?
   let store: @Sendable (LeaderContact?) async throws -> Void
   let clock: any ServiceClock
   let logger: Logger
@@ -19,13 +19,12 @@ struct TroubleReporter: NodeService {
 
   func run() async {
     var reported: [Alert] = []
-    // The file of the last stop is there until the first contact.
     var stored: LeaderContact??
     while await clock.tick(every: Self.interval) {
       let failing = await alerts()
       if failing != reported { report(failing) }
       reported = failing
-      let contact = await lostContact()
+      let contact = await self.contact()
       guard stored != .some(contact) else { continue }
       do {
         try await store(contact)

@@ -10,7 +10,7 @@ package struct LaterEvidence: Sendable {
   package struct Gap: Hashable, Sendable {
     package var from: Timestamp
     package var to: Timestamp
-    /// The election, recovery or import that ends it; nil if the history has no such event yet.
+    /// The election, recovery, import or note that ends it; nil if the history has no such event yet.
     package var index: UInt64?
     /// Whether a node has noted that it had no leader from then on. If not, the cluster may have
     /// been well for most of that time.
@@ -73,6 +73,13 @@ package struct LaterEvidence: Sendable {
     case .nodeSuspected(let suspected): suspicions.append((suspected.node, recorded.index, time))
     case .trouble(.began(let trouble)) where trouble.limitsAvailability:
       beginnings.append(OpenTrouble(trouble, at: recorded.index))
+    case .trouble(.ended(let note, let end)) where note.isNote && note.node == nil:
+      // An outage whose end a wrong clock has stamped may have ended at any time.
+      for position in gaps.indices.suffix(Self.reach) where gaps[position].to > note.since {
+        if note.key.condition == Trouble.clockSetBack { gaps[position].isOutage = false }
+      }
+      let isOutage = note.key.condition == Trouble.noLeader
+      gaps.append(Gap(from: note.since, to: end, index: recorded.index, isOutage: isOutage))
     case .trouble(.ended(let note, let end)) where note.isNote: add(note, until: end)
     default: break
     }

@@ -1,40 +1,20 @@
-// Records trouble. The leader appends what fails for a while. Without a leader nothing can be
-// appended, so every node remembers its last contact: the winner of the next election puts that
-// into its first event, and each node that is back then sends a note about its own absence.
+// Records trouble. The leader appends what fails for a while. Times in which nothing could be
+// appended are noted afterwards: see `Replica+Notes`.
 
-package import Basics
+import Basics
 import Membership
 import Projections
 import Raft
 import Schema
 
-/// What a node remembers of the last time that it had a leader. The host stores it when the node
-/// loses its leader or stops, and passes it to the next start.
-package struct LeaderContact: Hashable, Sendable {
-  /// When it last had a leader with a quorum.
-  package var time: Timestamp
-  /// When, besides, the log last knew of every voter that was unfit; nil if it never did.
-  package var recordedUntil: Timestamp?
-  /// Whether the node was stopped in order while it had that contact.
-  package var wasStopped: Bool
-  /// Whether it was stopped in order soon after it had lost that contact.
-  package var wasStoppedLast: Bool
-
-  package init(
-    time: Timestamp, recordedUntil: Timestamp?, wasStopped: Bool = false,
-    wasStoppedLast: Bool = false
-  ) {
-    self.time = time
-    self.recordedUntil = recordedUntil
-    self.wasStopped = wasStopped
-    self.wasStoppedLast = wasStoppedLast
-  }
-}
-
 struct TroubleRecorder: Sendable {
   var contact: LeaderContact?
   /// Whether the last check found that contact.
   var isInContact = false
+  /// The contact as it was at most `LeaderContact.interval` ago.
+  var signOfLife: LeaderContact?
+  /// The time of the last check.
+  var lastCheck: ClockReading?
   var hasKnownLeader = false
   /// When a leader last asked this node to take over.
   var handoverRequest: Instant?
@@ -47,8 +27,8 @@ struct TroubleRecorder: Sendable {
   var leading: (term: Term, ledger: TroubleLedger)?
   /// Where the trouble of a server begins that the next term finds unfit at once.
   var unfitSince: Timestamp?
-  /// This node's note, and how many more times it is sent.
-  var note: (request: Request, attempts: Int)?
+  /// The notes that the log does not have yet, by their condition.
+  var notes: [String: PendingNote] = [:]
 
   /// Why the datastore refuses writes, as the host reports it.
   var refusal: Trouble? { reported.first { $0.key == .refusal } }
@@ -60,9 +40,9 @@ struct TroubleRecorder: Sendable {
 }
 
 extension Replica {
-  /// What the host has to keep on disk now; nil while this node has a leader.
-  package var lostContact: LeaderContact? {
-    troubleRecorder.isInContact ? nil : troubleRecorder.contact
+  /// What the host has to keep on disk now. With a leader, it changes once a minute.
+  package var contactToStore: LeaderContact? {
+    troubleRecorder.isInContact ? troubleRecorder.signOfLife : troubleRecorder.contact
   }
 
   /// What the host has to store if it stops this node now.
@@ -70,7 +50,7 @@ extension Replica {
     guard var contact = troubleRecorder.contact else { return nil }
     if troubleRecorder.isInContact {
       contact.wasStopped = true
-    } else if now.wall - contact.time <= Trouble.absenceLimit {
+    } else if !contact.wasRunning, now.wall - contact.time <= Trouble.absenceLimit {
       contact.wasStoppedLast = true
     }
     return contact
@@ -83,11 +63,12 @@ extension Replica {
     var observation = isLeader ? leaderObservation() : self.observation
     observation.refusesWrites = troubleRecorder.refusal != nil
     let verdict = Verdict(cluster, observation)
+    noteSkippedTime()
     let isRecorded = followContact(observation, verdict)
     // A node that has just joined or started may be asked to lead at any time.
     let interval: Duration = isRecorded ? .seconds(1) : RoleReconciler.interval
     troubleRecorder.nextCheck = now.monotonic.nextMultiple(of: interval)
-    sendNote()
+    sendNotes()
     guard let state = tail, state.recordsTrouble else { return troubleRecorder.leading = nil }
     requestEvents(observation, verdict, state)
   }
@@ -97,12 +78,21 @@ extension Replica {
   /// Returns whether there is a leader, and the log knows of every voter that is unfit.
   private mutating func followContact(_ observation: Observation, _ verdict: Verdict) -> Bool {
     troubleRecorder.isInContact = verdict.quorumHeld && cluster.term == raft.term
-    guard troubleRecorder.isInContact else { return false }
+    guard troubleRecorder.isInContact else {
+      troubleRecorder.signOfLife = nil
+      return false
+    }
     let recorded = Observation(recorded: cluster)
     let isRecorded =
       verdict.uncounted.allSatisfy { recorded[$0] != .fit } || !cluster.recordsTrouble
     let until = isRecorded ? now.wall : troubleRecorder.contact?.recordedUntil
-    troubleRecorder.contact = LeaderContact(time: now.wall, recordedUntil: until)
+    var contact = LeaderContact(time: now.wall, recordedUntil: until)
+    troubleRecorder.contact = contact
+    let age = troubleRecorder.signOfLife.map { (now.wall - $0.time).magnitude }
+    contact.wasRunning = true
+    if age ?? LeaderContact.interval >= LeaderContact.interval {
+      troubleRecorder.signOfLife = contact
+    }
     return isRecorded
   }
 
@@ -140,58 +130,8 @@ extension Replica {
   }
 
   /// Whether nobody was elected since a recovery.
-  private var isRecovering: Bool {
+  var isRecovering: Bool {
     cluster.leader == nil && cluster.recovery?.incarnation == cluster.incarnation
-  }
-
-  // MARK: This node's note
-
-  /// Writes this node's note if an election, which is about to be applied, ends a long absence.
-  mutating func noteAbsence(before election: RecordedEvent) {
-    guard case .leaderElected(let elected) = election.envelope.event, elected.cause != .first,
-      cluster.node(options.node)?.isControlPlane == true, cluster.recordsTrouble
-    else { return }
-    let end = election.envelope.time
-    let contact = troubleRecorder.contact
-    // A recovery is no sign of life.
-    let lastEvent = isRecovering && contact != nil ? .epoch : cluster.lastTime
-    let lastSign = max(lastEvent, elected.lastContact ?? .epoch, contact?.time ?? .epoch)
-    // If it started much later, the leader has recorded that it was away.
-    guard end - lastSign >= Trouble.delay, troubleRecorder.start <= end + Trouble.delay else {
-      return
-    }
-    let (condition, words) =
-      switch contact?.wasStopped {
-      case true?: (Trouble.stopped, "was stopped")
-      case false? where contact?.wasStoppedLast == true:
-        (Trouble.stoppedLast, "had no leader, and was then stopped")
-      case false?: (Trouble.noLeader, "had no leader")
-      case nil: (Trouble.crashed, "was killed, or lost its power")
-      }
-    let name = cluster.name(of: options.node)
-    let note = Trouble(
-      Trouble.Key(condition, of: name), node: options.node, cause: "\(name) \(words)",
-      since: contact?.time ?? lastSign)
-    // The id is the same after a restart, so the log gets one note.
-    let id = CommandID(at: end, random: (election.term, ~options.node.rawValue))
-    let command = Command.recordTrouble(.ended(note, at: end))
-    troubleRecorder.note = (Request(id: id, command: command, actor: name), 30)
-    troubleRecorder.nextCheck = now.monotonic
-  }
-
-  private mutating func sendNote() {
-    guard let (request, attempts) = troubleRecorder.note, let leader else { return }
-    guard attempts > 0, cluster.recentCommands[request.id] == nil else {
-      return troubleRecorder.note = nil
-    }
-    troubleRecorder.note = (request, attempts - 1)
-    if isLeader {
-      requests.queue.append(.init(origin: .roleReconciler, request: request))
-    } else {
-      effects.frames.append(
-        .init(to: leader, frame: .forward(id: requests.nextForward, request: request)))
-      requests.nextForward &+= 1
-    }
   }
 
   // MARK: A leader

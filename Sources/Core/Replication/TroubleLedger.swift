@@ -84,7 +84,10 @@ struct TroubleLedger: Sendable {
       entries[key] = nil
       return nil
     }
-    guard open.fitness != nil || now.monotonic - start >= Self.learningTime else { return nil }
+    guard
+      open.limitsAvailability || key.condition == Trouble.writes
+        || now.monotonic - start >= Self.learningTime
+    else { return nil }
     entries[key] = nil
     return .ended(open, at: end.wall)
   }

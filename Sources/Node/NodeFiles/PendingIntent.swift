@@ -32,7 +32,8 @@ package struct CommandDeadline: Codable, Sendable, Equatable {
     return boot == Self.boot && remaining > .zero ? remaining : nil
   }
 
-  private static var boot: String {
+  /// The id of the machine's present boot.
+  package static var boot: String {
     ProcFiles.text("/proc/sys/kernel/random/boot_id").map { String($0.prefix(36)) } ?? "unknown"
   }
 }

@@ -116,7 +116,7 @@ extension World {
     }
     node.disk.crash(forgettingVote: options.plantedBug == .forgetsVote)
     objects?.crash(node.index)
-    node.storedContact = node.running?.replica.lostContact
+    node.storedContact = node.running?.replica.contactToStore
     node.running = nil
     node.boot += 1
     node.host = SimulatedNode.HostState()

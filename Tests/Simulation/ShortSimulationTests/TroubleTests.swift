@@ -66,7 +66,7 @@ struct TroubleTests {
   func outage(killed: Int) throws {
     let script = try ScriptedWorld(seed: 1, size: 3)
     let world = script.world
-    world.run(for: 60 * second)
+    world.run(for: 120 * second)
     let begin = world.now
     for node in world.nodes.prefix(killed) { world.kill(node) }
     world.run(for: 60 * second)
@@ -76,10 +76,24 @@ struct TroubleTests {
     let witnesses = killed == 2 ? [Trouble.noLeader] : [Trouble.crashed]
     #expect(conditions == [Trouble.crashed, Trouble.crashed] + witnesses)
     #expect(
-      answers(world, at: begin - 20 * second, begin + 30 * second, world.now)
-        == (killed == 2 ? ["yes", "no", "yes"] : ["unknown", "unknown", "yes"]))
+      answers(world, at: begin - 65 * second, begin + 30 * second, world.now)
+        == ["yes", killed == 2 ? "no" : "unknown", "yes"])
     world.checkPast()
     #expect(world.violation == nil)
+  }
+
+  @Test("A crash after a long quiet time leaves a minute unknown at most")
+  func quietCrash() throws {
+    let world = try ScriptedWorld(seed: 1, size: 3).world
+    world.run(for: 630 * second)
+    let crash = NodeClock.wall(at: world.now)
+    for node in world.nodes { world.kill(node) }
+    world.run(for: 15 * second)
+    world.heal()
+    world.run(for: 30 * second)
+    let beginnings = troubles(world).map(\.trouble.since)
+    // The clocks are up to 2 s off.
+    #expect(beginnings.count == 3 && beginnings.allSatisfy { crash - $0 < .seconds(65) })
   }
 
   @Test("A server without a leader is the last of a shutdown only if it is stopped soon")

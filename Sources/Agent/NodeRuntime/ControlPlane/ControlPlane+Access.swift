@@ -65,7 +65,7 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
   package func settledAvailability() async -> HighAvailability? {
     let deadline = Deadline(after: .seconds(1))
     var current = await availability()
-    while hasLeader, current?.quorumHeld == false, !deadline.hasPassed {
+    while hasLeader, current?.verdict.acknowledgesWrites == false, !deadline.hasPassed {
       await applied.wait(above: appliedIndex, timeout: .milliseconds(100))
       current = await availability()
     }

@@ -39,6 +39,10 @@ package struct Trouble: Hashable, Sendable {
   package static let stopped: String = "stopped"
   /// A note: the node was killed, or lost its power. `since` is only the last sign of life.
   package static let crashed: String = "crashed"
+  /// A note: the cluster's clock jumped ahead, so nothing is known of the time in between.
+  package static let clockJumped: String = "clock-jumped"
+  /// A note: the clock was set back, so the log's times are wrong until it has caught up.
+  package static let clockSetBack: String = "clock-set-back"
 
   /// The subject of what concerns no single node or object.
   package static let wholeCluster: String = "cluster"
@@ -82,6 +86,7 @@ package struct Trouble: Hashable, Sendable {
   /// is recorded afterwards, and only as its end.
   package var isNote: Bool {
     [Self.noLeader, Self.stoppedLast, Self.stopped, Self.crashed].contains(key.condition)
+      || [Self.clockJumped, Self.clockSetBack].contains(key.condition)
   }
 
   /// Whether nobody meant it to happen.

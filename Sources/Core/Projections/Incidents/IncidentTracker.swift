@@ -136,7 +136,7 @@ package struct IncidentTracker: Sendable {
     case .trouble(.began(let trouble)) where cluster.troubles[trouble.key]?.index == recorded.index:
       return trouble.key.condition == Trouble.away ? [] : [Sign(trouble, in: recorded)]
     case .trouble(.ended(let trouble, let end)) where trouble.isNote:
-      return [note(trouble, until: end)]
+      return trouble.key.condition == Trouble.clockSetBack ? [] : [note(trouble, until: end)]
     case .clusterRecovered(let recovered):
       let outage = Trouble(
         Trouble.Key(Trouble.noLeader, of: Trouble.wholeCluster), cause: "the quorum was lost",

@@ -40,7 +40,7 @@ struct Sign: Hashable, Sendable {
   var kind: Kind {
     switch condition {
     case Trouble.server, Trouble.worker, Trouble.stopped, Trouble.crashed: .machine
-    case Trouble.noLeader, Trouble.stoppedLast, Trouble.writes: .outage
+    case Trouble.noLeader, Trouble.stoppedLast, Trouble.writes, Trouble.clockJumped: .outage
     default: .alert
     }
   }
@@ -49,7 +49,9 @@ struct Sign: Hashable, Sendable {
   var isNote: Bool { trouble.isNote || type == .clusterRecovered }
 
   /// Whether `since` is only the last time at which all is known to have been well.
-  var hasUnknownBeginning: Bool { condition == Trouble.crashed || type == .clusterRecovered }
+  var hasUnknownBeginning: Bool {
+    [Trouble.crashed, Trouble.clockJumped].contains(condition) || type == .clusterRecovered
+  }
 
   /// Whether it says that a machine does not respond.
   var isSilence: Bool { condition == Trouble.worker || trouble.fitness == .silent }

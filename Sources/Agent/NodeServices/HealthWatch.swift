@@ -1,0 +1,43 @@
+import AgentAPI
+import Basics
+import Logging
+import NodeFiles
+import NodeKit
+import NodeRuntime
+import Platform
+import Projections
+import Synchronization
+
+/// Asks what `muster health` asks while this node leads, so that the log records what fails there.
+final class HealthWatch: NodeService {
+  private let agent: RunningNode
+  private let node: ControlPlane
+  private let clock: any ServiceClock
+  private let failures = Mutex(HealthFailures())
+
+  init(_ agent: RunningNode, _ node: ControlPlane, clock: any ServiceClock) {
+    self.agent = agent
+    self.node = node
+    self.clock = clock
+  }
+
+  /// What the log should record.
+  var alerts: [Alert] { failures.withLock { $0.alerts } }
+
+  func run() async {
+    while await clock.tick(every: HealthFailures.interval) {
+      guard node.appliedState.leader == node.context.file.nodeID else {
+        failures.withLock { $0 = HealthFailures() }
+        continue
+      }
+      do {
+        let answer = try await LocalClient(agent.directory).call(API.health, timeout: .seconds(20))
+        let (cluster, observed) = await node.observed()
+        let known = agent.board.alerts
+        failures.withLock { $0.take(answer.health, cluster, observed.observation, alerts: known) }
+      } catch {
+        agent.logger.debug("the cluster's health is not known: \(error)")
+      }
+    }
+  }
+}
