@@ -275,14 +275,21 @@ struct ComponentPlan: Sendable {
       ?? node.listen
   }
 
-  /// Why the node's own flags would break it; nil if they would not.
-  var refusal: String? {
-    overrides.all.lazy.compactMap { flag in
+  /// Returns why the node's own flags would break it; nil if they would not.
+  /// - Parameter proven: those with which it last came up. A flag of muster's may stay as it is
+  ///   there, since the node's containers or objects depend on it.
+  func refusal(after proven: ComponentFlags = [:]) -> String? {
+    let usual = ComponentPlan(component, on: node, settings: settings, overrides: [:]).flags
+    for flag in overrides.all {
       let value = flag.value ?? "true"
-      return
-        (SettingKey.problem(ofFlag: flag.name, value, of: component) ?? refusal(flag.name, value))
-        .map { "--\(escapedForDisplay(flag.name)) cannot be followed: \($0)" }
-    }.first
+      let isNew = !proven.all.contains(flag) && !usual.all.contains(flag)
+      let why =
+        (isNew ? SettingKey.reservation(ofFlag: flag.name, of: component) : nil)
+        ?? SettingKey.problem(ofFlag: flag.name, value, of: component) ?? refusal(flag.name, value)
+      if let why { return "--\(escapedForDisplay(flag.name)) cannot be followed: \(why)" }
+    }
+    guard component == .containerd else { return nil }
+    return RuntimePlaces.refusal(toDrop: proven, for: overrides)
   }
 
   private func refusal(_ name: String, _ value: String) -> String? {
@@ -290,8 +297,6 @@ struct ComponentPlan: Sendable {
     let bound = flags["bind-address"].flatMap { try? Host(parsing: $0) }
     let moved = "give the agent that address with --address, or 0.0.0.0 with --listen"
     switch (component, name) {
-    case (.apiserver, "secure-port"):
-      return value == "\(node.port)" ? nil : "it follows the agent's option --apiserver-endpoint"
     case (.apiserver, "bind-address"):
       return host?.isUnspecified == true || [node.listen, node.endpoint].contains(host)
         ? nil : moved

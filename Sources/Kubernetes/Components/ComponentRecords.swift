@@ -44,6 +44,8 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   var secondAddress: SecondAddress?
   /// The last flags of the operator with which each component came up.
   var provenFlags: [Component: ComponentFlags] = [:]
+  /// Those of containerd's drop-ins, as `RuntimePlaces` reads them; nil until they were first read.
+  var dropInPlaces: ComponentFlags?
   var rejections: [Component: Rejection] = [:]
 
   func settings(of component: Component) -> [String: String] { settings?[component] ?? [:] }

@@ -28,15 +28,6 @@ enum OwnRuntime {
     if let owner = try otherOwner(than: directory) {
       throw Failure("the node of \(escapedForDisplay(owner)) has this machine's runtime")
     }
-    let dropIns = directory.path + "/args/containerd.d"
-    // With a later version in any of them, containerd drops the rest of its configuration.
-    for name in try PathReader.names(in: dropIns) where name.hasSuffix(".toml") {
-      let text = try PathReader.text(of: "\(dropIns)/\(name)") ?? ""
-      let lines = text.split(whereSeparator: \.isNewline)
-      let version = lines.map { $0.filter { !$0.isWhitespace } }.first { $0.hasPrefix("version=") }
-      guard version?.hasPrefix("version=2") == false else { continue }
-      throw Failure("\(dropIns)/\(escapedForDisplay(name)) must be written in version 2")
-    }
     try directory.write(Array(directory.canonical.path.utf8), to: ownerFile)
     // The root of a pod with `hostUsers: false` is an ordinary user, who has to pass through.
     guard chmod(Self.stateDirectory, 0o711) == 0 else {

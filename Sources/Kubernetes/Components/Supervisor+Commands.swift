@@ -36,6 +36,7 @@ extension Supervisor {
     case .stopPodsInPlace:
       result = try await stopPods { await withdrawPods(WithdrawalRequest(movesPods: false)) }
     case .start:
+      if records.hasNoPods == true { rules.containerd.forgetRemovedPlaces(on: self) }
       records.isStopped = false
       records.hasNoPods = nil
       changes.raise()

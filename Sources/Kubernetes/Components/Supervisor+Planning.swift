@@ -93,7 +93,10 @@ extension Supervisor {
       text: "", fix: "correct the file, then: muster kubernetes restart \(component.rawValue)")
     do throws(Failure) {
       let flags = try node.directory.ownFlags(of: component)
-      if let why = plan(of: component, with: flags).refusal { throw Failure("\(path): \(why)") }
+      let proven = records.provenFlags[component] ?? [:]
+      if let why = plan(of: component, with: flags).refusal(after: proven) {
+        throw Failure("\(path): \(why)")
+      }
       guard let rejection = records.rejections[component], rejection.flags == flags else {
         records.rejections[component] = nil
         state.flagsProblem = nil

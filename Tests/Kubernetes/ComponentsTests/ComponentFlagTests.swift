@@ -112,10 +112,13 @@ import Testing
       (.apiserver, "encryption-provider-config", "/a", true),
       (.apiserver, "audit-log-path", "$SNAP_DATA/a", true),
       (.kubelet, "hostname-override", "edge", true), (.proxy, "hostname-override", "N1", false),
-      (.kubelet, "rotate-certificates", "true", true),
+      (.kubelet, "rotate-certificates", "true", true), (.containerd, "root", "/a", true),
+      (.containerd, "c", "/a", true), (.apiserver, "etcd_servers", "https://a", true),
+      (.kubelet, "kubeconfig", "/a", true), (.kubelet, "config", "/a", false),
+      (.scheduler, "secure-port", "0", false), (.apiserver, "secure-port", "6443", false),
     ] as [(Component, String, String, Bool)])
   func refusals(component: Component, name: String, value: String, isRefused: Bool) {
-    let refusal = plan(component, ["secrets.key": "k"], own: [name: value]).refusal
+    let refusal = plan(component, ["secrets.key": "k"], own: [name: value]).refusal()
     #expect((refusal != nil) == isRefused, "\(refusal ?? "")")
   }
 }

@@ -1,4 +1,4 @@
-// The rules for settings like `kubelet.max-pods`, which are flags of a component on all nodes.
+// The rules for the flags of components. Settings like `kubelet.max-pods` give them to all nodes.
 
 import PlainText
 
@@ -8,14 +8,39 @@ extension SettingKey {
     "address", "advertise-address", "bind-address", "healthz-bind-address", "hostname-override",
     "node-ip", "provider-id",
   ]
-  /// Flags by which components reach and trust one another, or their objects.
-  private static let wiring: Set<String> = [
-    "kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bootstrap-kubeconfig",
-    "etcd-servers", "etcd-prefix", "secure-port", "port", "tls-cert-file", "tls-private-key-file",
-    "client-ca-file", "kubelet-client-certificate", "kubelet-client-key", "root-ca-file",
-    "service-account-key-file", "service-account-signing-key-file",
-    "service-account-private-key-file", "conf", "root", "state",
-  ]
+
+  /// Returns why a flag is muster's own, with the supported way; nil if the operator may set it.
+  /// This is the one list for settings, `args/` and containerd's drop-ins.
+  package static func reservation(ofFlag name: String, of component: Component) -> String? {
+    // Kubernetes reads an underscore in a flag's name as a dash.
+    switch (component, name.replacing("_", with: "-")) {
+    case (.containerd, "root"), (.containerd, "state"):
+      "containerd would forget its containers, and each pod would run twice. To move its data, "
+        + "mount the disk in its place, as the manual's page Disks shows"
+    case (.containerd, "address"), (.containerd, "a"):
+      "muster connects the kubelet to containerd at its own socket. For a client, use muster ctr"
+    case (.containerd, "config"), (.containerd, "c"):
+      "muster writes that file. Put your additions into args/containerd.d"
+    case (.dns, "conf"):
+      "muster writes that file. Use the settings that begin with dns."
+    case (.proxy, "config"):
+      "kube-proxy would ignore muster's flags. Set each of its flags instead"
+    case (.apiserver, "secure-port"):
+      "it follows the agent's option --apiserver-endpoint"
+    case (_, "etcd-servers"), (_, "etcd-prefix"):
+      "muster keeps the objects in its own datastore. To load others: muster datastore import"
+    case (_, "tls-cert-file"), (_, "tls-private-key-file"):
+      "muster makes and renews that certificate. For more names in it: muster set api-names=NAME"
+    case (_, "client-ca-file"):
+      "muster connects the components with its own CA. To admit a person: muster user add"
+    case (_, "kubeconfig"), (_, "authentication-kubeconfig"), (_, "authorization-kubeconfig"),
+      (_, "bootstrap-kubeconfig"), (_, "kubelet-client-certificate"), (_, "kubelet-client-key"),
+      (_, "root-ca-file"), (_, "service-account-key-file"), (_, "service-account-signing-key-file"),
+      (_, "service-account-private-key-file"):
+      "muster connects the components with it, and renews their keys. Leave the flag out"
+    default: nil
+    }
+  }
 
   /// Returns the component and the flag that a key names; nil for other keys.
   package static func flag(_ key: String) -> (component: Component, name: String)? {
@@ -54,13 +79,14 @@ extension SettingKey {
     else { return "write the flag's name in lower case, without the dashes before it" }
     let key = behind(name, of: component)
     if flag(key) == nil { return "that is \(key)" }
+    if let why = reservation(ofFlag: name, of: component) { return why }
     let fitsAllNodes = ["0.0.0.0", "::"].contains(value) && name != "advertise-address"
     if ofOneNode.contains(name), !fitsAllNodes {
       return "it differs from node to node; write it into args/\(component.rawValue) there"
     }
     if ["help", "version"].contains(name) { return "the program would only print that, and end" }
-    if wiring.contains(name) || name == "config" && component != .scheduler {
-      return "muster connects the components with it"
+    if ["secure-port", "port"].contains(name) || name == "config" && component != .scheduler {
+      return "muster follows it only on one node; write it into args/\(component.rawValue) there"
     }
     let authority = value.split(separator: "/").dropFirst().first
     if value.contains("://"), authority?.contains("@") == true {

@@ -1,5 +1,6 @@
 import Basics
 package import Membership
+import NodeFiles
 import PlainText
 import Platform
 
@@ -18,8 +19,43 @@ final class ContainerdRules: ComponentRules {
     true
   }
 
-  /// Containers run with containerd's own profile, too, so a failure here is only a note.
   override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async throws {
+    try requireFittingDropIns(on: supervisor)
+    await loadProfile(on: supervisor)
+  }
+
+  /// The process that runs goes on while a drop-in is refused.
+  private func requireFittingDropIns(on supervisor: isolated Supervisor) throws {
+    let directory = supervisor.node.directory
+    let places = try RuntimePlaces.ofDropIns(in: directory)
+    // A containerd that has come up without this record has its containers at those places.
+    let hasRun = supervisor.records.provenFlags[.containerd] != nil
+    let known = supervisor.records.dropInPlaces ?? (hasRun ? places : [:])
+    supervisor.records.dropInPlaces = known
+    guard let why = RuntimePlaces.refusal(toChange: known, to: places) else { return }
+    throw ComponentProblem(
+      text: "\(RuntimePlaces.dropIns(in: directory)): \(why)",
+      fix: "correct the file, then: muster kubernetes restart containerd")
+  }
+
+  /// Lets containerd return to muster's directories. Call it only while the node has no pods.
+  func forgetRemovedPlaces(on supervisor: isolated Supervisor) {
+    let directory = supervisor.node.directory
+    // The next plan reports a file that cannot be read.
+    if let flags = try? directory.ownFlags(of: .containerd) {
+      for name in RuntimePlaces.names where !flags.has(name) {
+        supervisor.records.provenFlags[.containerd]?.remove(name)
+      }
+    }
+    if let places = try? RuntimePlaces.ofDropIns(in: directory) {
+      for name in RuntimePlaces.names where !places.has(name) {
+        supervisor.records.dropInPlaces?.remove(name)
+      }
+    }
+  }
+
+  /// Containers run with containerd's own profile, too, so a failure here is only a note.
+  private func loadProfile(on supervisor: isolated Supervisor) async {
     guard supervisor.machine.stacksAppArmor, !hasLoadedProfile else { return }
     do {
       try await supervisor.launcher.loadContainerProfile()
