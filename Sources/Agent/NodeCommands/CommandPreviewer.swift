@@ -55,6 +55,9 @@ package struct CommandPreviewer: NodeOperation {
     let obstacle = "an API server on \(member.name) uses the datastore there. Stop it first"
     preview.text += "  \(isRefused ? "REFUSED without --force" : "WARNING"): \(obstacle)\n"
     if isRefused { preview.localRefusal = obstacle }
+    if verb == "demote" {
+      preview.losses?.others.append("the datastore of an API server on \(member.name)")
+    }
     if isRefused, preview.exitCode.rawValue < ExitStatus.dangerous.rawValue {
       preview.exitCode = .dangerous
     }
@@ -83,7 +86,10 @@ package struct CommandPreviewer: NodeOperation {
     {
       preview.text += "  \(volumes.text)\n"
       if volumes.isCertain, isCommand { preview.costsAvailability = true }
-      if !volumes.isCertain { preview.isUncertain = true }
+      if await isInUse(target) {
+        if volumes.isCertain { preview.losses?.others.append("the volumes on \(target)") }
+        if !volumes.isCertain { preview.isUncertain = true }
+      }
     }
     if (Self.endingVerbs + ["demote"]).contains(verb), case .controlPlane(let node) = mode,
       let member = await node.cluster().node(matching: target)
@@ -93,21 +99,39 @@ package struct CommandPreviewer: NodeOperation {
         preview.text += "  note: \(note)\n"
       }
     }
-    for warning in await drainWarnings(verb, of: target) { preview.text += "  note: \(warning)\n" }
+    let drain = await drainEffects(verb, of: target)
+    for warning in drain.warnings { preview.text += "  note: \(warning)\n" }
+    preview.losses?.pods += drain.losses?.pods ?? []
+    preview.losses?.emptyDirs += drain.losses?.emptyDirs ?? []
+    if drain.losses == nil { preview.isUncertain = true }
   }
 
-  /// Returns the warnings of the drain that a verb brings, if any. A node that is down is not
-  /// drained.
-  package func drainWarnings(_ verb: String, of target: String) async -> [String] {
-    guard case .controlPlane(let node) = mode else { return [] }
+  /// Returns whether the cluster could lose a node's volumes. Those of a node that is dead or has
+  /// left are out of reach already, and the only node cannot go.
+  private func isInUse(_ target: String) async -> Bool {
+    guard case .controlPlane(let node) = mode else { return false }
     let cluster = await node.cluster()
-    guard let member = cluster.node(matching: target),
-      cluster.setup.failover.outages[member.id] == nil
-    else { return [] }
-    if verb == "reboot" { return await DrainPreview(agent).warnings(about: [member], for: .turn) }
-    if verb == "drain" { return await DrainPreview(agent).warnings(about: [member], for: .pause) }
-    guard Self.endingVerbs.contains(verb), cluster.activeCount > 1 else { return [] }
-    return await DrainPreview(agent).warnings(about: [member], for: .departure)
+    guard let member = cluster.node(matching: target) else { return false }
+    let isAlive = !member.isSuspected || member.id == file.nodeID
+    return member.isActive && isAlive && cluster.activeCount > 1
+  }
+
+  /// Returns the effects of the drain that a verb brings, if any. A node that is down is drained
+  /// only on request.
+  package func drainEffects(_ verb: String, of target: String) async
+    -> (warnings: [String], losses: Losses?)
+  {
+    guard case .controlPlane(let node) = mode else { return ([], Losses()) }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target) else { return ([], Losses()) }
+    let drain = DrainPreview(agent)
+    if verb == "drain" { return await drain.effects(on: [member], for: .pause) }
+    guard cluster.setup.failover.outages[member.id] == nil, !member.isSuspected else {
+      return ([], Losses())
+    }
+    if verb == "reboot" { return await drain.effects(on: [member], for: .turn) }
+    guard Self.endingVerbs.contains(verb), cluster.activeCount > 1 else { return ([], Losses()) }
+    return await drain.effects(on: [member], for: .departure)
   }
 
   /// Returns nil if a node is known to have no volumes.
@@ -146,6 +170,7 @@ package struct CommandPreviewer: NodeOperation {
       preview.text += "  \(target) may have the only copy of some volumes: \(error)\n"
     }
     preview.text += "  to see the claims, run on a control-plane node: muster volume list\n"
+    preview.losses?.others.append("the volumes on \(target)")
     preview.costsAvailability = true
     return preview
   }
@@ -192,6 +217,7 @@ package struct CommandPreviewer: NodeOperation {
     // The cluster itself holds back a node in contact, unless it leaves without asking.
     if let lastCopy = finding.lastCopy, !lastCopy.isInContact || verb == "fail" {
       preview.costsAvailability = true
+      preview.losses?.others.append("the objects that only \(target) may have")
     }
     return preview
   }

@@ -1,3 +1,4 @@
+import AgentAPI
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -15,23 +16,36 @@ struct DrainPreview: NodeOperation {
 
   init(_ agent: RunningNode) { self.agent = agent }
 
-  /// Returns the warnings of the members' `DrainPlan`s, or says that they are not known.
-  func warnings(about members: [Member], for purpose: DrainController.Purpose) async -> [String] {
+  /// Returns the warnings of the members' `DrainPlan`s, and their losses; nil if those are unknown.
+  func effects(on members: [Member], for purpose: DrainController.Purpose) async
+    -> (warnings: [String], losses: Losses?)
+  {
     let names = members.filter { $0.runs(.kubelet) }.map(\.name)
-    guard !names.isEmpty else { return [] }
-    return await describePlans(of: names, for: purpose) { $0.warnings(under: $1) }
-      ?? ["no API server says what becomes of the pods on \(shortList(names))"]
+    guard !names.isEmpty else { return ([], Losses()) }
+    guard let (plans, budgets) = await plans(of: names, for: purpose) else {
+      return (["no API server says what becomes of the pods on \(shortList(names))"], nil)
+    }
+    var losses = Losses()
+    losses.pods = plans.flatMap(\.lostPods).map(\.fullName)
+    losses.emptyDirs = plans.flatMap(\.lostEmptyDirs).map(\.fullName)
+    return (plans.flatMap { $0.warnings(under: budgets) }, losses)
   }
 
   /// Returns the budgets that hold up a node's turn in a rollout; none if that is not known.
   func obstacles(toTurnOf member: Member) async -> [String] {
-    await describePlans(of: [member.name], for: .turn) { $0.obstacles(among: $1) } ?? []
+    guard let (plans, budgets) = await plans(of: [member.name], for: .turn) else { return [] }
+    return plans.flatMap { $0.obstacles(among: budgets) }
   }
 
-  private func describePlans(
-    of names: [String], for purpose: DrainController.Purpose,
-    by describe: @escaping @Sendable (DrainPlan, [PodDisruptionBudget]) -> [String]
-  ) async -> [String]? {
+  /// Returns the budgets that forbid the end of a node's last pods; nil if that is not known.
+  func budgets(againstDepartureOf name: String) async -> [String]? {
+    guard let (plans, budgets) = await plans(of: [name], for: .departure) else { return nil }
+    return plans.flatMap { $0.forbidding(among: budgets) }.map(\.fullName)
+  }
+
+  private func plans(of names: [String], for purpose: DrainController.Purpose) async
+    -> ([DrainPlan], [PodDisruptionBudget])?
+  {
     await read { client in
       let placement = PodPlacement(
         nodes: ObjectList(try await client.list(Node.all)),
@@ -40,9 +54,8 @@ struct DrainPreview: NodeOperation {
       let budgets = try await client.list(PodDisruptionBudget.all)
       let pods = try await client.list(names.count == 1 ? Pod.on(node: names[0]) : Pod.all)
       let byNode = Dictionary(grouping: pods, by: \.spec.nodeName)
-      return names.flatMap { name in
-        describe(DrainPlan(of: name, for: purpose, pods: byNode[name] ?? [], placement), budgets)
-      }
+      let plans = names.map { DrainPlan(of: $0, for: purpose, pods: byNode[$0] ?? [], placement) }
+      return (plans, budgets)
     }
   }
 
@@ -65,10 +78,10 @@ struct DrainPreview: NodeOperation {
   }
 
   /// Returns nil if Kubernetes does not answer soon.
-  private func read(_ lists: @escaping @Sendable (KubernetesClient) async throws -> [String]) async
-    -> [String]?
-  {
-    let answer = await TimeLimit.run(Self.limit) { () -> [String]? in
+  private func read<Value: Sendable>(
+    _ lists: @escaping @Sendable (KubernetesClient) async throws -> Value
+  ) async -> Value? {
+    let answer = await TimeLimit.run(Self.limit) { () -> Value? in
       do {
         return try await lists(agent.kubernetes)
       } catch {

@@ -61,7 +61,7 @@ package struct KubernetesAdministrator: NodeOperation {
     let first = try await SettingsInstaller(agent).confirmed(to: "drain").cluster.activeMember(
       target)
     guard first.maintenance != nil else { throw Refusal.notInMaintenance(first.name) }
-    for warning in await DrainPreview(agent).warnings(about: [first], for: .pause) {
+    for warning in await DrainPreview(agent).effects(on: [first], for: .pause).warnings {
       report(ProgressLine(progress: "note: \(warning)"))
     }
     while true {

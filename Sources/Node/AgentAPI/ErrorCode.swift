@@ -6,6 +6,7 @@ package struct ErrorCode: RawRepresentable, Hashable, Codable, Sendable {
   package init(rawValue: String) { self.rawValue = rawValue }
 
   package static let addressInvalid = Self(rawValue: "address-invalid")
+  package static let budget = Self(rawValue: "budget")
   package static let bundle = Self(rawValue: "bundle")
   package static let cancelled = Self(rawValue: "cancelled")
   package static let clock = Self(rawValue: "clock")

@@ -76,7 +76,7 @@ package struct LocalClient: Sendable {
       let left = max(clock.now.duration(to: end), .milliseconds(100))
       do {
         return try await call(route.with(.timeout, left), timeout: left + .seconds(5))
-      } catch let error as APIError where error.exitCode.mayPass {
+      } catch let error as APIError where error.exitCode.mayPass && error.code != .budget {
         guard clock.now.advanced(by: .milliseconds(200)) < end else { throw error }
         try await clock.sleep(for: .milliseconds(200))
       }

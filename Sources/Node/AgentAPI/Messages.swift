@@ -103,6 +103,8 @@ package struct RemovalRequest: Codable, Sendable {
   package var target: String
   package var force: Bool
   package var reason: String
+  /// Whether pods end although a disruption budget forbids it.
+  package var ignoresBudgets: Bool?
 
   package init(command: String, target: String, force: Bool, reason: String) {
     self.command = command
@@ -211,6 +213,8 @@ package struct LocalLeave: Codable, Sendable {
   package var force: Bool?
   /// True if a node that is alone begins a new cluster.
   package var reset: Bool?
+  /// Whether pods end although a disruption budget forbids it.
+  package var ignoresBudgets: Bool?
   package var timeoutSeconds: Double
 
   package init(local: Bool, cancel: Bool = false, force: Bool = false, timeoutSeconds: Double) {

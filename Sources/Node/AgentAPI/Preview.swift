@@ -13,8 +13,10 @@ package struct Preview: Codable, Sendable {
   package var subject: String
   /// Whether the cluster would lose high availability, its quorum, its last API server or data.
   package var costsAvailability: Bool
-  /// True if it is not known whether the node has data of volumes.
+  /// True if it is not known whether the node has data of volumes, or what becomes of its pods.
   package var isUncertain: Bool?
+  /// Nil from earlier versions.
+  package var losses: Losses? = Losses()
   /// Why the node itself would refuse the command without `--force`; nil if it would not.
   package var localRefusal: String?
   /// The exit code of `muster what-if`.

@@ -13,6 +13,8 @@ package struct LocalRoleChange: Codable, Sendable {
   package var role: String
   package var reason: String
   package var timeoutSeconds: Double
+  /// Whether pods end although a disruption budget forbids it.
+  package var ignoresBudgets: Bool?
 
   package init(
     command: String, target: String, role: String, reason: String, timeoutSeconds: Double

@@ -1,5 +1,6 @@
 // Before a command changes the cluster, it shows the effects. If availability would be lost, a
-// person has ten seconds to notice that this is the wrong machine.
+// person has ten seconds to notice that this is the wrong machine. If data or pods would be lost,
+// the command needs --yes.
 
 import AgentAPI
 import ArgumentParser
@@ -13,7 +14,7 @@ import Projections
 struct ConfirmationOptions: ParsableArguments {
   @Flag(
     name: [.long, .customShort("y")],
-    help: "Skip the countdown before a change that costs availability.")
+    help: "Accept a loss of data or pods, and skip the countdown before one of availability.")
   var yes = false
   @Flag(help: "Only show what would happen.")
   var dryRun = false
@@ -30,6 +31,7 @@ struct ConfirmationOptions: ParsableArguments {
   ///   - warning: a danger that the effects do not show. It starts the countdown, too.
   /// - Returns: whether the command should go on; false after a dry run.
   /// - Throws: in a dry run, why the effects are unknown, or the exit code of `muster what-if`.
+  ///   Otherwise the refusal of a loss, or of a departure with unknown effects.
   func shouldProceed(
     _ verb: String, _ target: String?, force: Bool? = nil, keeping subject: String? = nil,
     warning: String? = nil, _ agent: LocalAgent
@@ -40,10 +42,13 @@ struct ConfirmationOptions: ParsableArguments {
       return false
     }
     let mayPause = !yes && isatty(STDERR_FILENO) == 1
+    let mustKnow = !yes && Self.departures.contains(verb)
     let preview: Preview
     do {
-      let limit = Duration.seconds(mayPause ? 15 : 5)
+      let limit = Duration.seconds(mayPause || mustKnow ? 15 : 5)
       preview = try await Self.preview(verb, target, force, agent, timeout: limit)
+    } catch  where mustKnow && !Self.isForCommand(error, agent) {
+      throw Self.unknownEffects(Self.reason(for: error))
     } catch {
       try await Self.warnOfUnknownEffects(
         error, keeping: subject ?? target ?? "this node", mayPause: mayPause, agent)
@@ -51,30 +56,51 @@ struct ConfirmationOptions: ParsableArguments {
     }
     let effects = preview.text.replacing("; nothing is changed)", with: ")")
     for line in effects.split(separator: "\n") { Terminal.note(String(line)) }
-    let costs = preview.costsAvailability || warning != nil
-    if mayPause, costs || preview.isUncertain == true {
-      let risk = costs ? "This costs availability" : Self.unknownRisk
-      try await Self.countDown("\(risk). Ctrl-C keeps \(subject ?? preview.subject)")
+    if !yes { try preview.losses?.requireNone(orAdd: "--yes") }
+    if mustKnow, preview.isUncertain == true {
+      throw Self.unknownEffects("no API server answers")
+    }
+    if mayPause, preview.costsAvailability || warning != nil {
+      try await Self.countDown(
+        "This costs availability. Ctrl-C keeps \(subject ?? preview.subject)")
     }
     return true
   }
 
-  private static let unknownRisk = "This may cost availability or data"
+  /// The verbs after which a node has neither pods nor volumes in the cluster.
+  private static let departures = ["leave", "fail", "remove", "arbiter"]
+
+  /// Returns the refusal of a command whose losses are not known.
+  static func unknownEffects(_ reason: String, flag: String = "--yes") -> Failure {
+    Failure(
+      "nothing was changed, since the effects are unknown: \(reason).\nnext: repeat "
+        + "the command, or add \(flag) to accept any loss of data or pods", .timedOut)
+  }
+
+  private static func reason(for error: any Error) -> String {
+    (error as? Failure)?.exitCode == .timedOut ? "the agent did not answer in time" : "\(error)"
+  }
+
+  private static func lacksAgent(_ error: any Error, _ agent: LocalAgent) -> Bool {
+    error is NotRunning || access(agent.directory.socket, R_OK | W_OK) != 0
+  }
+
+  /// Returns whether the command itself meets the preview's error, and reports it in its own words.
+  private static func isForCommand(_ error: any Error, _ agent: LocalAgent) -> Bool {
+    lacksAgent(error, agent) || error is APIError && !error.exitStatus.mayPass
+  }
 
   /// Says why there is no preview, and counts down if it may.
   /// - Throws: `error` in place of a countdown, if the command could not reach the agent either.
   private static func warnOfUnknownEffects(
     _ error: any Error, keeping subject: String, mayPause: Bool, _ agent: LocalAgent
   ) async throws {
-    let lacksAgent = error is NotRunning || access(agent.directory.socket, R_OK | W_OK) != 0
-    if lacksAgent, mayPause { throw error }
-    // The command itself follows at once, and reports these two in its own words.
-    let isRefusal = error is APIError && !error.exitStatus.mayPass
-    if !mayPause, lacksAgent || isRefusal { return }
-    let isLate = (error as? Failure)?.exitCode == .timedOut
-    let reason = isLate ? "the agent did not answer in time" : "\(error)"
-    Terminal.note("warning: the effects are unknown: \(reason)")
-    if mayPause { try await countDown("\(unknownRisk). Ctrl-C keeps \(subject)") }
+    if mayPause, lacksAgent(error, agent) { throw error }
+    if !mayPause, isForCommand(error, agent) { return }
+    Terminal.note("warning: the effects are unknown: \(reason(for: error))")
+    if mayPause {
+      try await countDown("This may cost availability or data. Ctrl-C keeps \(subject)")
+    }
   }
 
   /// Prints the effects for a dry run.
@@ -87,7 +113,7 @@ struct ConfirmationOptions: ParsableArguments {
     if preview.exitCode != .success { throw ExitCode(preview.exitCode) }
   }
 
-  private static func preview(
+  static func preview(
     _ verb: String, _ target: String?, _ force: Bool?, _ agent: LocalAgent, timeout: Duration
   ) async throws -> Preview {
     let route = API.whatIf.with(.suppose, verb).with(.node, target).with(.force, force)
@@ -104,4 +130,10 @@ struct ConfirmationOptions: ParsableArguments {
     }
     Terminal.showStatus("")
   }
+}
+
+/// For the commands that drain a node for good.
+struct BudgetOption: ParsableArguments {
+  @Flag(help: "End its pods after half of --timeout, although a disruption budget forbids it.")
+  var ignoreBudgets = false
 }

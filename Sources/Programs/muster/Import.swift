@@ -3,7 +3,6 @@ import Membership
 import NodeChanges
 import NodeFiles
 import NodeOptions
-import PlainText
 import Reports
 
 struct Import: AsyncParsableCommand, TakesAgentOptions {
@@ -14,15 +13,15 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
       With a folder: makes a copy to read with --file FOLDER. No agent runs on it, and an existing \
       folder is not touched.
 
-      With --seed: replaces a cluster that has no node left. The new cluster has the old one's \
-      whole history, and this node as its only member, with the name and address that the options \
-      give (as for muster agent). The old cluster's nodes and invitations become invalid. A \
-      control-plane node of it that still runs somewhere cannot mix with the new cluster; it is \
-      told, and joins like any other after muster leave --local. FILE may also be a dead node's \
-      data directory: then the new node takes over its name, its objects and its keys, and the old \
-      cluster's workers move to the new cluster by themselves (so rehearse this where they cannot \
-      be reached). The data directory must be new, or belong to a node that was always alone in \
-      its cluster. Then start the agent.
+      With --seed: replaces a cluster that has no node left, and is refused while one answers. The \
+      new cluster has the old one's whole history, and this node as its only member, with the name \
+      and address that the options give (as for muster agent). The old cluster's nodes and \
+      invitations become invalid. A control-plane node of it that still runs somewhere cannot mix \
+      with the new cluster; it is told, and joins like any other after muster leave --local. FILE \
+      may also be a dead node's data directory: then the new node takes over its name, its objects \
+      and its keys, and the old cluster's workers move to the new cluster by themselves (so \
+      rehearse this where they cannot be reached). The data directory must be new, or belong to a \
+      node that was always alone in its cluster. Then start the agent.
 
       Examples:
 
@@ -41,6 +40,8 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   var destination: String?
   @Flag(help: "Start a new cluster in the data directory.")
   var seed = false
+  @Flag(help: "Start it although a control-plane node of the old cluster still answers.")
+  var force = false
   @Option(help: ArgumentHelp("Why, for the event that records it.", valueName: "text"))
   var reason: String?
   @OptionGroup var optionsFile: ConfigFileOption
@@ -50,8 +51,8 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
     if seed == (destination != nil) {
       throw ValidationError("give a folder to create, or --seed to start a new cluster")
     }
-    if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil {
-      throw ValidationError("--reason and the options about the node need --seed")
+    if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil || force {
+      throw ValidationError("--reason, --force and the options about the node need --seed")
     }
   }
 
@@ -63,19 +64,11 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
     }
     let options = try optionsFile.options(agent, flags: node.given)
     let result = try await ClusterSeeder(options, from: file).createCluster(
-      reason: reason ?? "", report: Terminal.note)
+      reason: reason ?? "", isForced: force, report: Terminal.note)
     if result.uncommitted > 0 {
       Terminal.note(
         "note: \(result.uncommitted) more events in that log are not known to be committed, and "
           + "were left out")
-    }
-    if !result.answeringNodes.isEmpty {
-      let names = joinedList(result.answeringNodes, "and")
-      let run = result.answeringNodes.count == 1 ? "runs" : "run"
-      Terminal.note(
-        "warning: \(names) of cluster \(result.source) still \(run): once the agent starts here, "
-          + "two clusters go on from one history. Keep one of them: stop \(names), "
-          + "or do not start this one")
     }
     Terminal.out(
       """

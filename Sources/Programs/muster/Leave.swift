@@ -33,6 +33,7 @@ struct Leave: AsyncParsableCommand {
   var force = false
   @Flag(help: "Cancel a leave that is under way or timed out, unless the cluster has recorded it.")
   var cancel = false
+  @OptionGroup var budgets: BudgetOption
   @OptionGroup var confirmation: ConfirmationOptions
 
   func validate() throws {
@@ -53,11 +54,11 @@ struct Leave: AsyncParsableCommand {
       guard try await confirmation.shouldProceed(verb, nil, force: force, warning: warning, agent)
       else { return }
     }
+    var leave = LocalLeave(
+      local: local, cancel: cancel, force: force, timeoutSeconds: Double(timeout.wholeSeconds))
+    leave.ignoresBudgets = budgets.ignoreBudgets
     try await ProgressStream.follow(
-      API.leave(
-        LocalLeave(
-          local: local, cancel: cancel, force: force,
-          timeoutSeconds: Double(timeout.wholeSeconds))),
+      API.leave(leave),
       of: agent.client, timeout: timeout + .seconds(timeout.wholeSeconds / 2),
       lost: "the agent ended while the node was leaving. It goes on by itself when it runs again "
         + "(see muster status) if the cluster took it in; else this node stays a member",

@@ -47,16 +47,41 @@ struct Maintenance: AsyncParsableCommand {
         again when the maintenance ends.
         """)
     var drain = false
+    @Flag(help: "Let the drain delete pods that no controller starts again.")
+    var force = false
+    @OptionGroup var emptyDirs: EmptyDirOption
+
+    func validate() throws {
+      if !drain, force || emptyDirs.deletes {
+        throw ValidationError("--force and --delete-emptydir-data need --drain")
+      }
+    }
 
     func run() async throws {
       if dryRun {
         return try await ConfirmationOptions.printPreview(
           drain ? "drain" : "maintenance", node, agent)
       }
+      if drain, !force || !emptyDirs.deletes { try await requireNoLosses() }
       let shortfall = try await submit(
         node, enter: true, duration: duration, reason: reason, agent, timeout)
       if drain { try await drainNode() }
       if let shortfall { throw ExitCode(shortfall) }
+    }
+
+    /// Refuses what `kubectl drain` refuses, and names the same flags.
+    private func requireNoLosses() async throws {
+      let preview = try await ConfirmationOptions.preview(
+        "drain", node, nil, agent, timeout: .seconds(30))
+      if preview.isUncertain == true {
+        throw ConfirmationOptions.unknownEffects(
+          "no API server answers", flag: "--force --delete-emptydir-data")
+      }
+      var losses = Losses()
+      if !force { losses.pods = preview.losses?.pods ?? [] }
+      if !emptyDirs.deletes { losses.emptyDirs = preview.losses?.emptyDirs ?? [] }
+      let flags = [("--force", losses.pods), ("--delete-emptydir-data", losses.emptyDirs)]
+      try losses.requireNone(orAdd: flags.filter { !$1.isEmpty }.map(\.0).joined(separator: " "))
     }
 
     private func drainNode() async throws {

@@ -25,6 +25,7 @@ struct RemoveNode: AsyncParsableCommand {
   var force = false
   @Option(help: .reason)
   var reason = ""
+  @OptionGroup var budgets: BudgetOption
   @OptionGroup var confirmation: ConfirmationOptions
 
   func run() async throws {
@@ -34,8 +35,9 @@ struct RemoveNode: AsyncParsableCommand {
         return
       }
     }
-    let request = RemovalRequest(
+    var request = RemovalRequest(
       command: CommandID.generate().description, target: node, force: force, reason: reason)
+    request.ignoresBudgets = budgets.ignoreBudgets
     let appended = try await agent.client.append(API.remove(request), timeout: timeout.duration)
     Terminal.out("\(node) was removed at index \(appended.last).\n")
     let notes = appended.notes ?? ["Workloads on \(node) run until the machine is stopped."]

@@ -30,6 +30,7 @@ struct RoleCommand: AsyncParsableCommand {
   var reason = ""
   @Option(duration: TimeoutOption.help)
   var timeout: Duration = .seconds(60)
+  @OptionGroup var budgets: BudgetOption
   @OptionGroup var confirmation: ConfirmationOptions
 
   enum TargetRole: String, ExpressibleByArgument, CaseIterable {
@@ -43,9 +44,10 @@ struct RoleCommand: AsyncParsableCommand {
   func run() async throws {
     let verb = role == .worker ? "demote" : role == .arbiter ? "arbiter" : "promote"
     guard try await confirmation.shouldProceed(verb, node, agent) else { return }
-    let body = LocalRoleChange(
+    var body = LocalRoleChange(
       command: CommandID.generate().description, target: node, role: role.rawValue, reason: reason,
       timeoutSeconds: Double(timeout.wholeSeconds))
+    body.ignoresBudgets = budgets.ignoreBudgets
     try await ProgressStream.follow(
       API.changeRole(body), of: agent.client, timeout: timeout,
       lost:

@@ -22,12 +22,25 @@ struct RolloutOptions: ParsableArguments {
   @Option(help: .reason)
   var reason = ""
 
-  func begin(_ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil) async throws {
+  func begin(
+    _ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil, deletesEmptyDirs: Bool = false
+  ) async throws {
     var plan = plan
     plan.isForced = force
-    try await agent.follow(
-      RolloutRequest(.begin(plan, isDryRun: isDryRun ?? dryRun), reason: reason))
+    let isDryRun = isDryRun ?? dryRun
+    var request = RolloutRequest(.begin(plan, isDryRun: isDryRun), reason: reason)
+    // A dry run names those pods.
+    request.deletesEmptyDirs = deletesEmptyDirs || isDryRun
+    try await agent.follow(request)
   }
+}
+
+/// The flag of `kubectl drain`, for the commands that drain a node which comes back.
+struct EmptyDirOption: ParsableArguments {
+  @Flag(
+    name: .customLong("delete-emptydir-data"),
+    help: "Let the drain evict pods that have an emptyDir on disk. Its files are lost.")
+  var deletes = false
 }
 
 extension LocalAgent {
@@ -72,6 +85,7 @@ struct UpgradeCommand: AsyncParsableCommand {
   var noBackup = false
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
+  @OptionGroup var emptyDirs: EmptyDirOption
 
   /// The release that the argument names; nil for a directory, even if that is called `v1.37`.
   private var release: String? {
@@ -101,7 +115,9 @@ struct UpgradeCommand: AsyncParsableCommand {
     }
     if !options.dryRun, !noBackup {
       plan.isForced = options.force
-      try await agent.follow(RolloutRequest(.check(plan)))
+      var check = RolloutRequest(.check(plan))
+      check.deletesEmptyDirs = emptyDirs.deletes
+      try await agent.follow(check)
       if backup == nil { try agent.directory.makeDirectory(agent.directory.retiredData) }
       var command = try BackupCommand.parse([
         "--data-dir", agent.directory.path, "--", backup ?? agent.directory.retiredData,
@@ -109,7 +125,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       command.secret = secret
       try await command.run()
     }
-    try await options.begin(plan, agent)
+    try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)
   }
 }
 
@@ -164,6 +180,7 @@ struct RebootCommand: AsyncParsableCommand {
   @Flag(help: "All machines.")
   var all = false
   @OptionGroup var options: RolloutOptions
+  @OptionGroup var emptyDirs: EmptyDirOption
 
   func validate() throws {
     guard all else {
@@ -171,7 +188,9 @@ struct RebootCommand: AsyncParsableCommand {
     }
   }
 
-  func run() async throws { try await options.begin(RolloutPlan(.reboot), agent) }
+  func run() async throws {
+    try await options.begin(RolloutPlan(.reboot), agent, deletesEmptyDirs: emptyDirs.deletes)
+  }
 }
 
 struct RolloutCommand: AsyncParsableCommand {

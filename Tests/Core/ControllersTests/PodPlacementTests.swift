@@ -100,10 +100,16 @@ import Testing
         "no other node can take shop/pinned. Such pods stop with the drain of n1",
         "the drain of n1 deletes shop/bare for good: no controller starts that again",
         "the drain of n1 deletes the files in the emptyDir of shop/cache",
-        "the disruption budget shop/keep forbids the eviction of shop/web from n1. Such pods end "
-          + "anyway once half of the command's --timeout has passed",
+        "the disruption budget shop/keep forbids the eviction of shop/web from n1",
       ])
+    #expect(departure.lostPods.map(\.fullName) == ["shop/bare"])
+    #expect(departure.lostEmptyDirs.map(\.fullName) == ["shop/cache"])
+    #expect(departure.forbidding(among: [budget]).count == 1)
+    var evicted = try pod("web")
+    evicted.metadata.deletionTimestamp = "2027-01-01T00:00:00Z"
+    let ending = DrainPlan(of: "n1", for: .departure, pods: [evicted], placement())
+    #expect(ending.forbidding(among: [budget]).isEmpty)
     let turn = DrainPlan(of: "n1", for: .turn, pods: pods, placement())
-    #expect(turn.evicted.map(\.fullName) == ["shop/web", "shop/cache"])
+    #expect(turn.evicted.map(\.fullName) == ["shop/web", "shop/cache"] && turn.lostPods.isEmpty)
   }
 }

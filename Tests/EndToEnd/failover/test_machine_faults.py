@@ -172,7 +172,7 @@ def leave(incident: Incident) -> None:
         f"--header 'Impersonate-Group: system:nodes' https://{server}:6443/api/v1/services"
     )
     expect("a member's certificate has rights", machine, as_kubelet, "ServiceList")
-    incident.type("muster leave")
+    incident.type("muster leave --yes")
     expect("its certificate is revoked when it leaves", machine, as_kubelet, "Forbidden")
     # The new cluster answers at the address of the old one's API server.
     expect("it runs an empty Kubernetes", machine, "muster kubectl get deployment web", "NotFound", code=1)

@@ -99,7 +99,7 @@ def test_webhook_for_everything(cluster: Cluster, host: Machine) -> None:
     wait_until("the failover of other pods", lambda: has_replaced_web_pod(asked, host), pause=1)
     expect("the worker gets its Node", asked, f"muster kubectl get node {worker.name}", " Ready")
     host.boot()
-    cluster.type(worker, "muster leave")
+    cluster.type(worker, "muster leave --yes")
     worker.scrap()
     cluster.type(asked, f"muster remove-node {worker.name}")
     cluster.wait_until_whole(asked)

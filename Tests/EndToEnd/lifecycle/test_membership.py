@@ -1,5 +1,6 @@
 """Nodes change their roles, leave, and are removed, replaced or recovered."""
 
+import json
 import time
 
 import machines
@@ -106,6 +107,35 @@ def test_remove_node(cluster: Cluster) -> None:
     cluster.type(worker, "muster leave")
     cluster.join(worker)
     cluster.wait_until_whole(server)
+
+
+@pytest.mark.shape(PAIR)
+def test_refused_losses(cluster: Cluster) -> None:
+    """No command loses a pod, its files or a budget's promise without the flag that it names."""
+    server, worker = cluster.machines[0], cluster.worker
+    pod = objects(server, "deployments --field-selector metadata.name=web")[0]["spec"]["template"]["spec"]
+    pod |= {"nodeName": "n4", "affinity": None, "volumes": [{"name": "scratch", "emptyDir": {}}]}
+    metadata = {"name": "bare", "labels": {"app": "bare"}}
+    manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod}
+    server.shell("muster kubectl create -f -", stdin=json.dumps(manifest))
+    server.shell("muster kubectl wait --for condition=Ready pod/bare --timeout 3m")
+    server.shell("muster kubectl create pdb bare --selector app=bare --min-available 1")
+    server.shell("muster kubectl wait --for 'jsonpath={.status.currentHealthy}=1' pdb/bare --timeout 1m")
+    removal = "remove-node n4 --force --reason test"
+    for machine, command, code, advice in [
+        (server, "maintenance enter n4 --drain", 3, "add --force --delete-emptydir-data"),
+        (server, "maintenance enter n4 --drain --force", 3, "add --delete-emptydir-data"),
+        (worker, "leave", 3, "add --yes"),
+        (server, removal, 3, "add --yes"),
+        (worker, "leave --yes --timeout 20s", 7, "add --ignore-budgets"),
+        (server, f"{removal} --yes", 7, "add --ignore-budgets"),
+    ]:
+        found, said = machine.attempt(f"muster {command}")
+        assert found == code and advice in said and "default/bare" in said, f"{command} exits with {found}:\n{said}"
+        assert not objects(server, "nodes")[1]["spec"].get("unschedulable"), f"{command} leaves n4 cordoned"
+    assert "Running" in server.shell("muster kubectl get pod bare"), "the pod has ended"
+    assert "maintenance" not in server.shell("muster events"), "a refused drain has begun a maintenance"
+    assert "has left" in cluster.type(worker, "muster leave --yes --ignore-budgets --timeout 40s")
 
 
 @pytest.mark.shape(SERVERS)

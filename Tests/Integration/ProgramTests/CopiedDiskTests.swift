@@ -36,7 +36,7 @@ extension ProgramInTrouble {
         }
         _ = kill(agent.id, SIGCONT)
         let outcome = try await seed.result()
-        #expect(outcome.code == 0 && outcome.err.contains(" still runs: "), "\(outcome)")
+        #expect(outcome.code == 3 && outcome.err.contains(" still runs: "), "\(outcome)")
       }
     }
 

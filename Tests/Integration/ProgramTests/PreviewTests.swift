@@ -1,4 +1,4 @@
-// A command at a terminal pauses if its effects are unknown, or cost a worker's volumes.
+// A departure is refused if its effects are unknown, or cost a worker's volumes.
 
 import Foundation
 import Testing
@@ -19,16 +19,29 @@ extension ProgramInTrouble {
       #expect(terminal.text.contains("going on in ") && terminal.text.contains(words))
     }
 
-    @Test("A late preview starts the countdown")
+    /// Expects the same refusal with and without a terminal.
+    private func expectRefusal(_ arguments: [String], on node: Node, code: Int32, for words: String)
+      async throws
+    {
+      let terminal = try PseudoTerminal()
+      let typed = try terminal.startCommand(node, "2>%", arguments)
+      let script = try await node.run(arguments)
+      #expect(script.code == code && script.err.contains(words), "\(script)")
+      #expect(script.err.contains("add --yes"), "\(script)")
+      #expect(try await typed.result().code == code, "\(terminal.text)")
+    }
+
+    @Test("A late preview refuses a removal")
     func late() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         kill(try #require(node.agent).id, SIGSTOP)
-        try await expectCountdown(["remove-node", "n2"], on: node, after: "did not answer in time")
+        try await expectRefusal(
+          ["remove-node", "n2"], on: node, code: 7, for: "did not answer in time")
       }
     }
 
-    @Test("A worker counts down as the control plane would, for a failed preview, and for volumes")
+    @Test("A worker counts down as a server would, and needs --yes for unknown effects or volumes")
     func worker() async throws {
       try await withSandbox { sandbox in
         let servers = try await sandbox.startCluster(3)
@@ -36,12 +49,12 @@ extension ProgramInTrouble {
         try await servers[0].admit(worker, worker: true)
         try await expectCountdown(["role", "n2", "worker"], on: worker, after: "This costs")
         for server in servers { server.kill() }
-        try await expectCountdown(["leave"], on: worker, after: "the effects are unknown")
-        let script = try await worker.run("remove-node", "n2", "--timeout", "1")
-        #expect(script.err.contains("are unknown") && !script.err.contains("Ctrl-C"), "\(script)")
+        try await expectCountdown(["role", "n2", "worker"], on: worker, after: "are unknown")
+        try await expectRefusal(["leave"], on: worker, code: 7, for: "the effects are unknown")
         try FileManager.default.createDirectory(
           atPath: worker.data + "-volumes/pvc-1", withIntermediateDirectories: true)
-        try await expectCountdown(["leave", "--local"], on: worker, after: "the data of pvc-1")
+        try await expectRefusal(["leave", "--local"], on: worker, code: 3, for: "data of pvc-1")
+        try await worker.succeed("leave", "--local", "--yes")
       }
     }
   }

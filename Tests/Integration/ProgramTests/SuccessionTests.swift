@@ -70,7 +70,11 @@ extension ProgramInTrouble {
         let old = try await sandbox.startNode("n1")
         // The old node still runs at the address of the new one.
         let early = sandbox.addNode("m1")
-        let imported = try await early.run("import", old.data, "--seed", "--address", old.address)
+        let refused = try await early.run("import", old.data, "--seed", "--address", old.address)
+        #expect(refused.code == 3 && refused.err.contains("add --force"), "\(refused)")
+        #expect(!FileManager.default.fileExists(atPath: early.data + "/log"))
+        let imported = try await early.run(
+          "import", old.data, "--seed", "--address", old.address, "--force")
         #expect(
           imported.code == 0 && imported.err.contains("warning: n1 of cluster"), "\(imported)")
         old.kill()

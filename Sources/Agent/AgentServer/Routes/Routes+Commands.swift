@@ -75,7 +75,9 @@ extension Routes {
       },
       answer(API.depart) { call in
         let request = try await allowedRequest(call)
-        let draining = DrainOperation(agent.acting, try agent.acting.replica(to: "decide"))
+        let draining = DrainOperation(
+          agent.acting, try agent.acting.replica(to: "decide"),
+          ignoresBudgets: call.query.flag(.force))
         var drain: String?
         let outcome = await draining.submit(request, timeout: call.query.timeout) { drain = $0 }
         let bytes = Frame.answer(id: 0, outcome: outcome).encoded()

@@ -45,7 +45,8 @@ extension Routes {
       },
       answer(API.drainPlan) { call in
         let verb = call.query[.suppose] ?? ""
-        return await CommandPreviewer(agent).drainWarnings(verb, of: call.query[.node] ?? "")
+        return await CommandPreviewer(agent).drainEffects(verb, of: call.query[.node] ?? "")
+          .warnings
       },
       answer(API.flags) { call in
         guard let component = call.query[.component].flatMap(Component.init) else {

@@ -9,7 +9,7 @@ package protocol DepartureAccess: ActingNode {
   var hasCAKey: Bool { get }
 
   /// Cordons a Node and evicts its pods. Returns nil if this server cannot drain.
-  func drain(_ name: String, within limit: Duration) async -> DepartureDrain?
+  func drain(_ name: String, within limit: Duration, ignoresBudgets: Bool) async -> DepartureDrain?
   /// Has this node's API server send its clients elsewhere and end, or lets it start again.
   func setAPIServer(isWithdrawn: Bool) async
   /// Returns what this server lacks of another one's images and keys, each with the reason.
@@ -20,11 +20,14 @@ package protocol DepartureAccess: ActingNode {
 package struct DepartureDrain: Sendable {
   /// A sentence for the operator.
   let summary: String
+  /// Whether a disruption budget keeps pods on the node, which then has to stay.
+  let isBlocked: Bool
   /// Lets pods come to the node again.
   let undo: @Sendable () async -> Void
 
-  package init(summary: String, undo: @escaping @Sendable () async -> Void) {
+  package init(summary: String, isBlocked: Bool, undo: @escaping @Sendable () async -> Void) {
     self.summary = summary
+    self.isBlocked = isBlocked
     self.undo = undo
   }
 }

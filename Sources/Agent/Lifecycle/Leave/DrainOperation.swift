@@ -7,12 +7,16 @@ package import Schema
 
 /// Moves the pods and the clients of its API server off a node before it leaves, is removed, or
 /// changes its role. Afterwards its kubelet cannot end pods, and its API server has no datastore.
-/// If the change fails, the node gets both back.
+/// If the change fails, the node gets both back. A disruption budget makes it fail.
 package struct DrainOperation: Sendable {
   private let node: any DepartureAccess
   private let replica: any ReplicaAccess
+  private let ignoresBudgets: Bool
 
-  package init(_ node: any DepartureAccess, _ replica: any ReplicaAccess) {
+  package init(
+    _ node: any DepartureAccess, _ replica: any ReplicaAccess, ignoresBudgets: Bool = false
+  ) {
+    self.ignoresBudgets = ignoresBudgets
     self.node = node
     self.replica = replica
   }
@@ -29,8 +33,13 @@ package struct DrainOperation: Sendable {
       await replica.expectedRefusal(of: request) == nil
     else { return await replica.submit(request, timeout: timeout) }
 
-    let drain = await node.drain(member.name, within: timeout / 2)
+    let drain = await node.drain(member.name, within: timeout / 2, ignoresBudgets: ignoresBudgets)
     if let drain {
+      guard !drain.isBlocked else {
+        await drain.undo()
+        let error = LeaveMessages.blocked(drain)
+        return .refused(code: error.code.rawValue, exitCode: error.exitCode, message: error.error)
+      }
       report(drain.summary)
       guard !node.isInterrupted else {
         await drain.undo()
@@ -55,10 +64,12 @@ package struct DrainOperation: Sendable {
     before change: () async throws -> Value
   ) async throws -> Value {
     guard await reachableKubernetesMember(member.id.description) != nil,
-      let drain = await node.drain(member.name, within: time.remaining / 2)
+      let drain = await node.drain(
+        member.name, within: time.remaining / 2, ignoresBudgets: ignoresBudgets)
     else { return try await change() }
-    report(ProgressLine(progress: drain.summary))
     do {
+      if drain.isBlocked { throw LeaveMessages.blocked(drain) }
+      report(ProgressLine(progress: drain.summary))
       if node.isInterrupted { throw LeaveMessages.drainInterrupted }
       let value = try await change()
       if await node.runningReplica?.cluster().setup.programs == nil {

@@ -17,6 +17,12 @@ enum LeaveMessages {
 
   static let drainInterrupted = APIError("the drain was interrupted; try again", .timedOut)
 
+  static func blocked(_ drain: DepartureDrain) -> APIError {
+    APIError(
+      "\(drain.summary). The node stays, and takes pods again.\nnext: repeat the command with a "
+        + "longer --timeout, or add --ignore-budgets", code: .budget, .timedOut)
+  }
+
   static func notAlone(_ name: String) -> APIError {
     APIError(
       "\(name) is not alone in its cluster, and nothing was changed. To take it out: muster leave",
@@ -65,7 +71,7 @@ enum LeaveMessages {
 
   /// - Parameter limit: the time for the drain; nil if this node has no pods that end.
   static func asking(drainingFor limit: Duration?) -> ProgressLine {
-    let pods = limit.map { "; pods that have not moved after \(formattedDuration($0)) end anyway" }
+    let pods = limit.map { "; its pods have \(formattedDuration($0)) to move" }
     return ProgressLine(progress: "ask to leave" + (pods ?? ""))
   }
 

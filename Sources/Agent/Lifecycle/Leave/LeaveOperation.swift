@@ -17,6 +17,7 @@ import Schema
 package struct LeaveOperation: Sendable {
   private let node: any LeaveAccess
   private let report: ProgressHandler
+  private var ignoresBudgets = false
 
   package init(_ node: any LeaveAccess, report: @escaping ProgressHandler) {
     self.node = node
@@ -29,7 +30,9 @@ package struct LeaveOperation: Sendable {
       // If this node is just learning of its removal, the leave continues after that.
       try await node.changes.begin(.leave, after: .departure)
       defer { node.changes.end() }
-      try await carryOut(leave, actor: actor)
+      var operation = self
+      operation.ignoresBudgets = leave.ignoresBudgets == true
+      try await operation.carryOut(leave, actor: actor)
     }
   }
 
@@ -174,7 +177,8 @@ package struct LeaveOperation: Sendable {
     case .departed(let departure): throw APIError.departed(departure)
     case .worker(let worker): return try await submit(request, through: worker, within: time)
     case .controlPlane(let replica):
-      return await DrainOperation(node, replica).submit(request, timeout: time.remaining) {
+      let drain = DrainOperation(node, replica, ignoresBudgets: ignoresBudgets)
+      return await drain.submit(request, timeout: time.remaining) {
         report(ProgressLine(progress: $0))
       }
     }
@@ -188,7 +192,8 @@ package struct LeaveOperation: Sendable {
     while true {
       let outcome: RequestOutcome
       do {
-        let answer = try await worker.depart(request, timeout: max(time.remaining, .seconds(1)))
+        let answer = try await worker.depart(
+          request, timeout: max(time.remaining, .seconds(1)), ignoresBudgets: ignoresBudgets)
         if let drain = answer.drain { report(ProgressLine(progress: drain)) }
         outcome = answer.0
       } catch let failure as Failure where failure.exitCode.mayPass {

@@ -29,7 +29,8 @@ package struct RemoveOperation: Sendable {
     let request = Request(
       id: id, command: .removeNode(.init(target: removal.target, force: removal.force)),
       actor: actor, reason: removal.reason, origin: node.file.nodeID)
-    let outcome = await DrainOperation(node, replica).submit(
+    let drain = DrainOperation(node, replica, ignoresBudgets: removal.ignoresBudgets == true)
+    let outcome = await drain.submit(
       request, timeout: max(time.remaining, timeout / 2)
     ) { notes.insert($0, at: 0) }
     var appended = try outcome.appended()

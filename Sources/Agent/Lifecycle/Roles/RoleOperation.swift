@@ -22,6 +22,7 @@ package struct RoleOperation: Sendable {
     let reason: String
     let replica: any ReplicaAccess
     var time: Countdown
+    let ignoresBudgets: Bool
   }
 
   private let node: any RoleAccess
@@ -43,7 +44,8 @@ package struct RoleOperation: Sendable {
     let member = try cluster.activeMember(typed.target)
     let change = Change(
       member: member, role: role, id: id, actor: actor, reason: typed.reason, replica: replica,
-      time: node.countdown(Duration(requested: typed.timeoutSeconds)))
+      time: node.countdown(Duration(requested: typed.timeoutSeconds)),
+      ignoresBudgets: typed.ignoresBudgets == true)
     let plan = try RoleRules.plan(
       making: member, role, in: cluster, runsKubernetesHere: node.settings.kubernetes != nil)
 
@@ -84,7 +86,7 @@ package struct RoleOperation: Sendable {
     report(RoleMessages.asking(for: member, as: .controlPlane))
     let index =
       if change.role == .arbiter {
-        try await DrainOperation(node, change.replica).drain(
+        try await DrainOperation(node, change.replica, ignoresBudgets: change.ignoresBudgets).drain(
           member, within: change.time, report: report
         ) { try await submit(command, for: change) }
       } else {
@@ -160,7 +162,8 @@ package struct RoleOperation: Sendable {
       try RoleRules.requireOtherServingAPIServer(than: member, in: await replica.cluster())
       try await Handover(node, replica).require(of: member, within: change.time, report: report)
     }
-    try await DrainOperation(node, replica).drain(member, within: change.time, report: report) {
+    let operation = DrainOperation(node, replica, ignoresBudgets: change.ignoresBudgets)
+    try await operation.drain(member, within: change.time, report: report) {
       try await setArbiter(isArbiter, on: member)
     }
     try await waitUntilRecorded(change, asArbiter: isArbiter)

@@ -12,6 +12,8 @@ struct RolloutChecker {
   private static let fetchTimeout = Duration.seconds(7200)
 
   let node: any RolloutAccess
+  /// Whether drains may evict pods that have an `emptyDir`.
+  var deletesEmptyDirs = false
 
   /// - Parameter withFiles: has the control-plane nodes store the plan's files now, so that none is
   ///   used before a majority has it.
@@ -24,9 +26,12 @@ struct RolloutChecker {
     let verdict = try await askNodes(about: plan, in: cluster, withFiles: withFiles)
     notes += verdict.notes
 
-    if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
     let drained = RolloutRules.drained(by: plan, upgradingTo: verdict.release, in: cluster)
-    notes += await node.drainWarnings(about: drained).map { "note: \($0)" }
+    let drains = await node.drainEffects(on: drained)
+    if !deletesEmptyDirs { try drains.losses?.requireNone(orAdd: "--delete-emptydir-data") }
+
+    if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
+    notes += drains.warnings.map { "note: \($0)" }
     return notes + RolloutRules.notes(about: plan, in: cluster)
   }
 

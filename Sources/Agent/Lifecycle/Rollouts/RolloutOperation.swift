@@ -7,16 +7,22 @@ import Platform
 package struct RolloutOperation: Sendable {
   private let node: any RolloutAccess
   private let report: ProgressHandler
+  private var checker: RolloutChecker
 
   package init(_ node: any RolloutAccess, report: @escaping ProgressHandler = { _ in }) {
     self.node = node
     self.report = report
+    checker = RolloutChecker(node: node)
   }
-
-  private var checker: RolloutChecker { RolloutChecker(node: node) }
 
   /// Carries out one of these commands.
   package func run(_ request: RolloutRequest, actor: String) async throws {
+    var operation = self
+    operation.checker.deletesEmptyDirs = request.deletesEmptyDirs == true
+    try await operation.carryOut(request, actor: actor)
+  }
+
+  private func carryOut(_ request: RolloutRequest, actor: String) async throws {
     let replica = try node.replica(to: "change all nodes")
     let before = try await node.confirmedCluster(to: "change all nodes")
     var watcher = RolloutWatcher(node, replica, report: report)

@@ -39,7 +39,7 @@ package protocol WorkerLink: Sendable {
   var endpoints: EndpointsAnswer { get }
   /// Asks the leader for this worker's leave, through any control-plane node.
   /// - Returns: also what became of the worker's pods.
-  func depart(_ request: Request, timeout: Duration) async throws -> (
+  func depart(_ request: Request, timeout: Duration, ignoresBudgets: Bool) async throws -> (
     RequestOutcome, drain: String?
   )
   /// Asks any control-plane node what this worker is in the cluster.

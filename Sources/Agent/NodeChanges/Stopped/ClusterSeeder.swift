@@ -23,6 +23,7 @@ import Hooks
 import Membership
 import NodeFiles
 package import NodeOptions
+import PlainText
 import Platform
 import Raft
 import Replication
@@ -52,8 +53,6 @@ package struct ClusterSeeder {
     package var time: String
     /// The number of later events, which were left out because they may not be committed.
     package var uncommitted: UInt64
-    /// The old cluster's control-plane nodes that still answer.
-    package var answeringNodes: [String] = []
   }
 
   /// Checks whether a cluster can be created there, without changing anything.
@@ -131,10 +130,13 @@ package struct ClusterSeeder {
   }
 
   /// Creates the new cluster's log and puts it in its place.
-  /// - Parameter report: called with each line of progress.
+  /// - Parameters:
+  ///   - isForced: whether it goes on although the old cluster answers.
+  ///   - report: called with each line of progress.
   /// - Throws: `Failure`, `HistoryQueryError`, `HistoryError` or `LogError`, without having
   ///   changed anything.
-  package func createCluster(reason: String, report: @escaping (String) -> Void) async throws
+  package func createCluster(reason: String, isForced: Bool, report: @escaping (String) -> Void)
+    async throws
     -> SeededCluster
   {
     report("check \(origin): every event and every hash")
@@ -144,18 +146,36 @@ package struct ClusterSeeder {
     for damage in HistoryReader.exportDamages { report("warning: \(damage.text)") }
     try Self.requireComplete(history)
     report("it holds events 1 to \(history.head) of cluster \(history.source.cluster)")
+    try await Self.requireLostCluster(of: history, isForced: isForced, report)
     let ca = reportTakeover(deadNode, report)
     let file = NodeFile(firstNodeWith: settings)
-    var written: (cluster: SeededCluster, machines: [Succession.FormerMember])?
+    var written: SeededCluster?
     let change = NodeChange.restore(file) {
       written = try writeNewFiles(file, of: reader, ca, reason: reason, report: report)
     }
     try await ChangeRunner(file).run(change, settings)
-    guard var cluster = written?.cluster, let machines = written?.machines else {
-      preconditionFailure("a restore fills its files")
+    guard let written else { preconditionFailure("a restore fills its files") }
+    return written
+  }
+
+  /// Two clusters would go on from one history, and trust one CA.
+  private static func requireLostCluster(
+    of history: EventHistory, isForced: Bool, _ report: (String) -> Void
+  ) async throws {
+    let members = try history.state(at: history.head).nodes.filter {
+      $0.isActive && !$0.record.hasNoNodeKey
     }
-    cluster.answeringNodes = try await Self.answeringNodes(among: machines)
-    return cluster
+    let answering = try await answeringNodes(among: members.map(Succession.FormerMember.init))
+    guard !answering.isEmpty else { return }
+    let names = joinedList(answering, "and")
+    let fact =
+      "\(names) of cluster \(history.source.cluster) still \(answering.count == 1 ? "runs" : "run"): "
+      + "two clusters would go on from one history"
+    guard isForced else {
+      throw Failure(
+        "\(fact). Nothing was changed; stop muster on \(names), or add --force", .dangerous)
+    }
+    report("warning: \(fact). Stop muster on \(names), or do not start this node")
   }
 
   private static func requireComplete(_ history: EventHistory) throws {
@@ -178,7 +198,7 @@ package struct ClusterSeeder {
   func writeNewFiles(
     _ first: NodeFile, of reader: HistoryReader, _ ca: KubernetesCA?, reason: String,
     report: (String) -> Void
-  ) throws -> (SeededCluster, [Succession.FormerMember]) {
+  ) throws -> SeededCluster {
     let history = reader.history
     let identity = try NodeIdentity.loadOrCreate(in: directory.newIdentity)
     let (cluster, node) = try first.identity()
@@ -242,7 +262,7 @@ package struct ClusterSeeder {
     report("switch to it")
     try HookLedger.startCluster(cluster.description, after: history.head, directory)
     try restored?.install(in: directory)
-    return (beginning, succession.machines)
+    return beginning
   }
 
   /// An archived log has the files of its settings beside it.

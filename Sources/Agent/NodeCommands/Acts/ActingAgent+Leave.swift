@@ -21,21 +21,37 @@ import SoftwareFeature
 extension ActingAgent: DepartureAccess {
   var hasCAKey: Bool { directory.exists(directory.kubernetes + "/ca.key") }
 
-  func drain(_ name: String, within limit: Duration) async -> DepartureDrain? {
+  func drain(_ name: String, within limit: Duration, ignoresBudgets: Bool) async -> DepartureDrain?
+  {
     guard case .controlPlane(let node) = mode, let controllers = node.kubernetes.value?.controllers
     else { return nil }
     var drain = DrainController(node: name, for: .departure)
+    let outcome = await controllers.run(&drain, for: limit, mustStop: { isStopping })
+    let blockage = ignoresBudgets ? nil : await blockage(of: name, after: outcome)
     let summary =
-      switch await controllers.run(&drain, for: limit, mustStop: { isStopping }) {
-      case .podsLeft([]): "\(name) was drained."
-      case .podsLeft(let pods): await giveUpDrain(of: name, leaving: pods, controllers)
-      case .failed(let failure): "\(name) was not drained: \(failure)."
-      case .interrupted: "The drain of \(name) was interrupted."
+      switch (blockage, outcome) {
+      case (let why?, _): "\(name) was not drained in time: \(why)"
+      case (_, .podsLeft([])): "\(name) was drained."
+      case (_, .podsLeft(let pods)): await giveUpDrain(of: name, leaving: pods, controllers)
+      case (_, .failed(let failure)): "\(name) was not drained: \(failure)."
+      case (_, .interrupted): "The drain of \(name) was interrupted."
       }
     logger.notice("\(summary)")
-    return DepartureDrain(summary: summary) { [drain] in
+    return DepartureDrain(summary: summary, isBlocked: blockage != nil) { [drain] in
       await uncancelled { await undo(drain, of: name) }
     }
+  }
+
+  /// Returns why the pods that a drain has left must not end; nil if they may.
+  private func blockage(of name: String, after outcome: DrainOutcome) async -> String? {
+    guard outcome != .podsLeft([]), outcome != .interrupted else { return nil }
+    guard let budgets = await DrainPreview(agent).budgets(againstDepartureOf: name) else {
+      // A node can leave a Kubernetes that is down.
+      guard case .podsLeft = outcome else { return nil }
+      return "no API server says whether a disruption budget keeps its last pods"
+    }
+    guard !budgets.isEmpty else { return nil }
+    return escapedForDisplay("the disruption budget \(shortList(budgets)) keeps its last pods")
   }
 
   /// Takes the pods that a drain has left out of their Services, and returns a sentence about them.

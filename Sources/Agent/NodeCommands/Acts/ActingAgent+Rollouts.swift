@@ -40,8 +40,8 @@ extension ActingAgent: RolloutAccess {
     return notes + (try await AddOnEnabler(agent).prepare(plan, in: cluster))
   }
 
-  func drainWarnings(about members: [Member]) async -> [String] {
-    await DrainPreview(agent).warnings(about: members, for: .turn)
+  func drainEffects(on members: [Member]) async -> (warnings: [String], losses: Losses?) {
+    await DrainPreview(agent).effects(on: members, for: .turn)
   }
 
   func drainObstacles(of member: Member) async -> [String] {

@@ -53,10 +53,10 @@ struct ActingWorker: WorkerLink {
 
   var endpoints: EndpointsAnswer { worker.endpoints }
 
-  func depart(_ request: Request, timeout: Duration) async throws -> (
+  func depart(_ request: Request, timeout: Duration, ignoresBudgets: Bool) async throws -> (
     RequestOutcome, drain: String?
   ) {
-    try await worker.depart(request, timeout: timeout)
+    try await worker.depart(request, timeout: timeout, ignoresBudgets: ignoresBudgets)
   }
 
   func ownMembership() async throws -> SelfAnswer { try await worker.ask(API.membershipState) }

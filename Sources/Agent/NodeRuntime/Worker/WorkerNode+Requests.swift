@@ -25,10 +25,10 @@ extension WorkerNode: WorkerAccess {
   }
 
   /// Submits this worker's leave, and also returns what became of its pods.
-  package func depart(_ request: Request, timeout: Duration) async throws -> (
+  package func depart(_ request: Request, timeout: Duration, ignoresBudgets: Bool) async throws -> (
     RequestOutcome, drain: String?
   ) {
-    let route = API.depart(request.encoded()).with(.timeout, timeout)
+    let route = API.depart(request.encoded()).with(.timeout, timeout).with(.force, ignoresBudgets)
     let answer = try await ask(route, timeout: timeout + .seconds(2))
     return (try Self.outcome(in: answer.outcome), answer.drain)
   }

@@ -89,12 +89,14 @@ extension FakeNode: LeaveAccess {
   var hasRemovedPods: Bool { true }
   var hasVolumes: Bool { false }
 
-  func drain(_ name: String, within limit: Duration) async -> DepartureDrain? {
+  func drain(_ name: String, within limit: Duration, ignoresBudgets: Bool) async -> DepartureDrain?
+  {
     guard let address = log.cluster.node(named: name)?.record.endpoints.cluster,
       let machine = try? agents.machine(at: address)
     else { return nil }
     machine.state.withLock { $0.isCordoned = true }
-    return DepartureDrain(summary: "\(name) was drained.") {
+    let isBlocked = machine.state.value.hasBudget && !ignoresBudgets
+    return DepartureDrain(summary: "\(name) had a drain.", isBlocked: isBlocked) {
       machine.state.withLock { $0.isCordoned = false }
     }
   }
@@ -177,7 +179,11 @@ extension FakeNode: RolloutAccess {
   func programDirectory() async -> String? { nil }
   func outdated(_ request: Request) async throws -> Refusal? { nil }
   func storeNewSecretsKey() throws -> String { throw Failure("the bench has no keys") }
-  func drainWarnings(about members: [Member]) async -> [String] { [] }
+  func drainEffects(on members: [Member]) async -> (warnings: [String], losses: Losses?) {
+    var losses = Losses()
+    if state.value.hasEmptyDir, !members.isEmpty { losses.emptyDirs = ["shop/cache"] }
+    return ([], losses)
+  }
   func drainObstacles(of member: Member) async -> [String] { [] }
   func awaitPods(of plan: RolloutPlan, report: ProgressHandler) async throws -> String? { nil }
   func changesToPods(in plan: RolloutPlan) -> [Setting] { [] }

@@ -18,6 +18,9 @@ final class FakeNode: ActingNode, IntentStore {
     var intents: [PendingIntent: [UInt8]] = [:]
     var isOn = true
     var isCordoned = false
+    /// Whether a disruption budget keeps its pods, and whether a drain would delete an `emptyDir`.
+    var hasBudget = false
+    var hasEmptyDir = false
     var hasWithdrawn = false
     /// The images that it has.
     var images: Set<String> = []

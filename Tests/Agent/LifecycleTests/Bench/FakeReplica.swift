@@ -64,7 +64,7 @@ struct FakeWorker: WorkerLink {
 
   var endpoints: EndpointsAnswer { EndpointsAnswer(node.log.cluster) }
 
-  func depart(_ request: Request, timeout: Duration) async throws -> (
+  func depart(_ request: Request, timeout: Duration, ignoresBudgets: Bool) async throws -> (
     RequestOutcome, drain: String?
   ) {
     (try await node.askLeader(request, timeout: timeout), "\(node.name) was drained.")

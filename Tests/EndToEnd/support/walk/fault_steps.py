@@ -183,7 +183,7 @@ def refuse_object(world: World) -> None:
     world.type(server, "muster kubectl create --validate=false -f -", stdin=policy)
     # An API server takes a moment to learn of a policy.
     world.endure(3)
-    drain = f"muster maintenance enter {node} --drain"
+    drain = f"muster maintenance enter {node} --drain --force --delete-emptydir-data"
     drained = world.type(server, drain, allow=[1, *REFUSED, TIMED_OUT, KILLED], limit=20)
     if drained.code and "the walk refuses this" not in drained.text + ask(server, "muster status").text:
         raise LabError("neither the drain nor status quotes the refusal")

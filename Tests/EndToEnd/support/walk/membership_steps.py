@@ -45,7 +45,7 @@ def join(world: World) -> None:
 def leave(world: World) -> None:
     """A node leaves, and is reset or goes away."""
     machine = world.random.choice(dispensable(world))
-    if world.attempt(machine, "muster leave --yes"):
+    if world.attempt(machine, "muster leave --yes --ignore-budgets"):
         del world.roles[machine]
         world.type(machine, "muster reset --yes")
         machine.scrap()
@@ -55,7 +55,7 @@ def leave(world: World) -> None:
 def leave_and_return(world: World) -> None:
     """A node leaves, and takes its own place again."""
     machine = world.random.choice(dispensable(world))
-    if world.attempt(machine, "muster leave --yes"):
+    if world.attempt(machine, "muster leave --yes --ignore-budgets"):
         admit(world, machine, world.roles.pop(machine), f" --replace {machine.name}")
 
 
@@ -63,7 +63,7 @@ def leave_and_return(world: World) -> None:
 def remove_running_node(world: World) -> None:
     """A node that runs is removed from another one."""
     machine = world.random.choice(dispensable(world))
-    command = f"muster remove-node {machine.name} --force --reason walk --yes --timeout 1m"
+    command = f"muster remove-node {machine.name} --force --reason walk --yes --ignore-budgets --timeout 1m"
     if world.attempt(world.server(but=machine), command):
         del world.roles[machine]
         machine.scrap()
@@ -74,7 +74,7 @@ def role(world: World) -> None:
     """A member gets another role."""
     machine = world.random.choice(dispensable(world))
     new = world.random.choice([each for each in JOIN_OPTIONS if each != world.roles[machine]])
-    if world.attempt(world.server(but=machine), f"muster role {machine.name} {new} --yes"):
+    if world.attempt(world.server(but=machine), f"muster role {machine.name} {new} --yes --ignore-budgets"):
         world.roles[machine] = new
 
 
@@ -82,7 +82,7 @@ def role(world: World) -> None:
 def maintenance(world: World) -> None:
     """A node is drained. The operator gives a drain that is held up a while, and then ends the maintenance."""
     machine = world.random.choice(world.nodes)
-    command = f"muster maintenance enter {machine.name} --drain"
+    command = f"muster maintenance enter {machine.name} --drain --force --delete-emptydir-data"
     planned = world.type(world.server(), f"{command} --dry-run", allow=[1, *REFUSED])
     drained = world.type(world.server(), command, allow=[*REFUSED, TIMED_OUT, KILLED], limit=25)
     for note in re.findall(r"note: (no other node .*)", drained.text):
