@@ -25,7 +25,7 @@ package struct HealthFailures: Sendable {
     let open = cluster.troubles.open.map(\.trouble)
     let failing = health.assertions.filter { !$0.holds }
     var found = failing.filter { Self.independent.contains($0.id) }.map {
-      Self.alert($0.id, $0.detail)
+      Self.alert("health-\($0.id)", $0.detail)
     }
     let isAtWork = cluster.apiServers.allSatisfy { server in
       open.contains { $0.node == server.id && $0.isPlanned }

@@ -74,8 +74,12 @@ extension Replica {
     let elapsed = now.monotonic.elapsed(since: last.monotonic)
     let step = now.wall - last.wall - elapsed
     if step >= Trouble.delay {
+      // A node that has just found its leader may only have adopted the cluster's time.
+      let isSettled = isLeader || now.monotonic.elapsed(since: leaderSince) >= Trouble.delay
+      let start = max(last.wall, cluster.lastTime)
+      guard isSettled, now.wall - start >= Trouble.delay else { return }
       let cause = "the clock jumped ahead: the servers slept or were off, or their time was wrong"
-      note(Trouble.clockJumped, cause, from: last.wall, to: now.wall, after: PendingNote.patience)
+      note(Trouble.clockJumped, cause, from: start, to: now.wall, after: PendingNote.patience)
     } else if step <= .zero - Trouble.delay {
       troubleRecorder.notes[Trouble.clockJumped] = nil
       guard cluster.lastTime > now.wall + Trouble.delay else { return }

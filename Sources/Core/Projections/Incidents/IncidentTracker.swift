@@ -50,6 +50,11 @@ package struct IncidentTracker: Sendable {
     settled += unsettled.filter { $0.isFinal(at: time) }
     unsettled.removeAll { $0.isFinal(at: time) }
     if case .trouble(.began(let trouble)) = recorded.envelope.event { update(trouble) }
+    if case .trouble(.ended(let note, _)) = recorded.envelope.event,
+      note.key.condition == Trouble.clockSetBack
+    {
+      limitEnds(to: note.since)
+    }
     for sign in newSigns(recorded, cluster) where !attachToSilence(sign) { add(sign) }
     if !type.changes.isEmpty { followVoters(cluster.voters + cluster.outgoingVoters, at: time) }
     if Self.endingTypes.contains(type) { endSigns(recorded, cluster) }
@@ -71,6 +76,16 @@ package struct IncidentTracker: Sendable {
     }
     if sign.kind == .outage || sign.isNote { noteAbsentVoters(before: sign, at: place) }
     if let loss = lossUntilReplacement(sign) { unsettled[place].availabilityLosses.append(loss) }
+  }
+
+  /// Corrects the ends that a clock has stamped while it was ahead.
+  private mutating func limitEnds(to time: Timestamp) {
+    for place in unsettled.indices {
+      for (number, sign) in unsettled[place].signs.enumerated() where sign.end?.time ?? time > time
+      {
+        unsettled[place].signs[number].end?.time = max(sign.since, time)
+      }
+    }
   }
 
   /// Names the voters in an outage that have an earlier incident.
