@@ -1,5 +1,6 @@
 // Random faults, and their end.
 
+import Basics
 import Membership
 import Raft
 import Replication
@@ -90,6 +91,14 @@ extension World {
       ? faultDice.between(3 * second, 15 * second)
       : faultDice.spread(50 * millisecond, 15 * second)
     schedule(.restoreLinks(pairs), after: length)
+  }
+
+  /// Lets a node stand still for some nanoseconds.
+  package func pause(_ node: SimulatedNode, for time: UInt64) { node.host.pausedUntil = now + time }
+
+  /// Steps the wall clocks of all nodes.
+  package func stepClocks(by step: Duration) {
+    for node in nodes { node.clock.offset += step.wholeMilliseconds }
   }
 
   private func jump(_ node: SimulatedNode) {
