@@ -14,9 +14,9 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     abstract: "Show whether the cluster is highly available, and what it can lose.",
     discussion: """
       Answers even without a leader, and says how old the answer is. high-availability is yes if \
-      there are at least three voters and one more of them may fail now. Exits 0 whenever the \
-      agent answers. To restart node after node, run it with --wait-available on each before the \
-      next one.
+      there are at least three voters, and the cluster and its API would survive the loss of any \
+      node now. Exits 0 whenever the agent answers. To restart node after node, run it with \
+      --wait-available on each before the next one.
 
       Examples:
 
