@@ -20,6 +20,8 @@ struct UndoOperation: FeatureOperation {
 
   /// What the garbage collector takes away is written again.
   private static let attempts = 3
+  /// Begins the outcome of an undo whose objects were all written.
+  private static let partialOutcome = "the objects are back, except"
 
   let agent: any NodeAccess
   let shared: ArchiveExchange
@@ -53,6 +55,8 @@ struct UndoOperation: FeatureOperation {
       else { return nil }
       return outcome.value
     }
+    // A repetition would meet the same controller.
+    if problem.hasPrefix(Self.partialOutcome) { throw Failure(problem, .incomplete) }
     if !problem.isEmpty {
       throw Failure("\(problem). For a new plan, repeat the command", .refused)
     }
@@ -90,7 +94,7 @@ struct UndoOperation: FeatureOperation {
     let missing = try writing.missing(in: try await node.objects.confirmedSnapshot())
     guard missing.isEmpty else {
       throw Failure(
-        "the objects are back, except \(shortList(missing.map(\.description))), which were deleted "
+        "\(Self.partialOutcome) \(shortList(missing.map(\.description))), which were deleted "
           + "again or made anew; muster history says by whom", .refused)
     }
   }

@@ -96,6 +96,8 @@ package struct ProtobufMessage: Sendable {
     return values
   }
 
+  package func has(_ number: UInt64) -> Bool { !values(number).isEmpty }
+
   /// Returns the messages of a repeated field.
   package func all(_ number: UInt64) -> [ProtobufMessage] {
     values(number).compactMap { if case .bytes(let bytes) = $0 { Self(bytes) } else { nil } }

@@ -6,7 +6,7 @@ package import ObjectArchive
 /// `helm uninstall` do.
 package struct EarlierDeletions: Sendable {
   /// The longest time between two deletions of one command.
-  private static let gap = Duration.seconds(3)
+  static let gap = Duration.seconds(3)
 
   package private(set) var keys: [ObjectKey] = []
   /// The moment before all of them.
@@ -25,28 +25,13 @@ package struct EarlierDeletions: Sendable {
     for row in try query.run(on: archive).changes.reversed() where row.position < deletion.position
     {
       let change = row.change
-      if isMarkOfUninstall(change), time <= change.time + Self.gap {
-        before = row.position.previous
-        time = change.time
-        continue
-      }
       // An earlier moment would lack what was made or edited since.
-      guard [.deleting, .deleted].contains(change.action),
-        time <= change.time + Self.gap
-      else { break }
-      guard [nil, deletion.change.author].contains(change.author) || deletion.change.author == nil
-      else { continue }
+      guard change.isDeletion, time <= change.time + Self.gap else { break }
+      guard change.mayBePart(of: deletion.change) else { continue }
       if !keys.contains(change.key) { keys.append(change.key) }
       before = row.position.previous
       time = change.time
     }
-  }
-
-  /// Helm notes an uninstall in the release's Secret before it deletes anything. A release that
-  /// came back with that note could be neither upgraded nor installed.
-  private func isMarkOfUninstall(_ change: ObjectChange) -> Bool {
-    change.action == .changed && change.key.isSecret && keys.contains(change.key)
-      && change.key.parts.name.hasPrefix("sh.helm.release.")
   }
 
   /// Whether the application would come back without its data, were these left out.

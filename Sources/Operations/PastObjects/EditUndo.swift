@@ -20,8 +20,8 @@ package struct EditUndo: Sendable {
   }
 
   /// Returns an object whose fields belong to those who had them in an earlier version; nil if they
-  /// do so already, or nobody applies it. An update gives the fields that it changes to its sender, and the next
-  /// server-side apply of Helm or of another tool would conflict with that.
+  /// do so already, or nobody applies it. An update gives the fields that it changes to its sender,
+  /// and the next server-side apply of Helm or of another tool would conflict with that.
   package static func withManagers(of past: JSONValue, _ present: JSONValue) -> JSONValue? {
     let before = past["metadata"]["managedFields"].elements
     let now = present["metadata"]["managedFields"].elements

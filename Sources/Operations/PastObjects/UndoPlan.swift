@@ -1,6 +1,6 @@
 // A pure function of the objects then and now. It only ever adds keys that are absent.
 
-import Basics
+package import Basics
 import Membership
 package import ObjectArchive
 import PlainText
@@ -22,6 +22,7 @@ package struct UndoPlan: Sendable {
     /// The addresses that only one Service can have.
     package var floatingAddresses: Set<String> = []
     package var hasBackups: Bool = false
+    package var time: Timestamp = .init(milliseconds: 0)
 
     package init() {}
   }
@@ -32,14 +33,15 @@ package struct UndoPlan: Sendable {
   package private(set) var missing: [ObjectKey: String] = [:]
   /// The objects that were created again. They stay as they are.
   package private(set) var replaced: [ObjectKey] = []
-  /// The objects of the whole cluster that went after those of a namespace, and may be of no
-  /// concern to it. They stay deleted.
-  package private(set) var outside: [ObjectKey] = []
+  /// For a namespace: the cluster-wide objects that were deleted since, and stay so.
+  private(set) var outside: [ObjectKey] = []
   /// muster's volumes among `keys`, each with the node that its object names.
   package var volumes: [String: String] = [:]
 
   private let root: ObjectKey
   private let facts: Facts
+  /// The UIDs of what exists.
+  private let living: Set<String>
   /// The UIDs of what exists, or is planned.
   private var alive: Set<String>
   private var planned: Set<ObjectKey> = []
@@ -50,7 +52,8 @@ package struct UndoPlan: Sendable {
   package init(for root: ObjectKey, _ facts: Facts, onlyClaims: Bool = false) throws {
     self.root = root
     self.facts = facts
-    alive = Set(facts.now.values.compactMap { $0?.isEnding == false ? $0?.uid : nil })
+    living = Set(facts.now.values.compactMap { $0?.isEnding == false ? $0?.uid : nil })
+    alive = living
     for case (let key, let service?) in facts.now where key.parts.resource == "services" {
       for address in addresses(of: service) { usedAddresses[address] = key }
     }
@@ -58,6 +61,8 @@ package struct UndoPlan: Sendable {
       onlyClaims
       ? facts.claims(below: root)
       : Self.scope(of: root, in: facts).filter { $0 == root || !isRemade($0) }
+    let spent = Set(waiting.filter { $0 != root && isSpent($0) })
+    waiting.removeAll(where: spent.contains)
     try requireEnded(waiting)
     replaced = waiting.filter { key in
       guard let now = facts.now[key] ?? nil, let old = facts.then[key] ?? nil else { return false }
@@ -76,9 +81,9 @@ package struct UndoPlan: Sendable {
       waiting.removeAll { planned.contains($0) || missing[$0] != nil }
     }
     let pods = facts.then.keys.filter { $0.parts.resource == "pods" && isRemade($0) }
-    let remadePods = Set(pods.compactMap { facts.then[$0]??.uid })
-    for key in waiting where key == root || !endsWithPod(key, of: remadePods) {
-      missing[key] = absenceReason(of: key)
+    let passing = Set((pods + spent).compactMap { facts.then[$0]??.uid })
+    for key in waiting where key == root || !ends(key, with: passing) {
+      if key == root || !isOfController(key) { missing[key] = absenceReason(of: key) }
     }
     if root.parts.resource == "namespaces", !onlyClaims {
       outside = facts.then.keys.filter(isLeftOutside).sorted()
@@ -116,16 +121,49 @@ package struct UndoPlan: Sendable {
     let parts = key.parts
     guard parts.namespace.isEmpty,
       !["namespaces", "persistentvolumes", ObjectKey.definitions].contains(parts.resource),
-      let name = object?.metadata.annotations?["meta.helm.sh/release-namespace"]
+      let name = object?.helmRelease?.namespace
     else { return nil }
     return ObjectKey("namespaces", named: name)
   }
 
+  /// Returns whether a deleted object is worth an undo of its own, since this one leaves it out.
+  func isLeftOut(_ key: ObjectKey) -> Bool {
+    let isPassing = ["persistentvolumes", "certificatesigningrequests"].contains(key.parts.resource)
+    let hasOwner = facts.then[key]??.owners.isEmpty == false
+    return !exists(key) && missing[key] == nil && !isPassing && !hasOwner && !isRemade(key)
+      && !isSpent(key)
+  }
+
   private func isLeftOutside(_ key: ObjectKey) -> Bool {
-    let parts = key.parts
-    let isPassing = ["persistentvolumes", "certificatesigningrequests"].contains(parts.resource)
-    return parts.namespace.isEmpty && !exists(key) && missing[key] == nil && !isRemade(key)
-      && !isPassing && facts.then[key]??.owners.isEmpty == true
+    key.parts.namespace.isEmpty && key.parts.resource != "namespaces" && isLeftOut(key)
+      && Self.holders(of: key).allSatisfy(exists)
+  }
+
+  /// Whether it is a revision or a run, of which a controller makes and keeps as many as it needs.
+  private func isOfController(_ key: ObjectKey) -> Bool {
+    ["controllerrevisions", "replicasets", "jobs"].contains(key.parts.resource)
+      && facts.then[key]??.hasController == true
+  }
+
+  /// Whether Kubernetes or Helm has dropped it, and would do so again or be misled by it.
+  private func isSpent(_ key: ObjectKey) -> Bool {
+    guard facts.now[key] == nil, let object = facts.then[key] ?? nil else { return false }
+    if let release = key.helmRecord?.release {
+      return facts.now.keys.contains {
+        $0.helmRecord?.release == release && $0.parts.namespace == key.parts.namespace
+      }
+    }
+    if root.parts.resource == "namespaces", isOfController(key),
+      object.owners.contains(where: { $0.controller == true && living.contains($0.uid) })
+    {
+      return true
+    }
+    return key.parts.resource == "jobs" && object.hasExpired(at: facts.time)
+  }
+
+  /// The records that would come back in the middle of Helm's uninstall.
+  package var uninstallingRecords: [ObjectKey] {
+    keys.filter { $0.helmRecord != nil && facts.then[$0]??.isUninstalling == true }
   }
 
   /// The namespace and the definition that an object cannot be without.
@@ -158,11 +196,11 @@ package struct UndoPlan: Sendable {
     }
   }
 
-  /// Whether it would not have outlived the next replacement of a pod, like the objects in which an
-  /// operator's pod reports its state. A claim is always worth naming, since it had data.
-  private func endsWithPod(_ key: ObjectKey, of pods: Set<String>) -> Bool {
+  /// Whether it would not have outlived some owners, like the objects in which an operator's pod
+  /// reports its state. A claim is always worth naming, since it had data.
+  private func ends(_ key: ObjectKey, with uids: Set<String>) -> Bool {
     let owners = facts.then[key]??.owners ?? []
-    return !key.isClaim && !owners.isEmpty && owners.allSatisfy { pods.contains($0.uid) }
+    return !key.isClaim && !owners.isEmpty && owners.allSatisfy { uids.contains($0.uid) }
   }
 
   private func requireEnded(_ keys: [ObjectKey]) throws {
@@ -255,6 +293,9 @@ package struct UndoPlan: Sendable {
 
   private func obstacle(to key: ObjectKey, _ object: StoredObject) -> String? {
     if isRemade(key) { return "Kubernetes or muster makes such an object, if it is needed" }
+    if key.parts.resource == "jobs", object.hasExpired(at: facts.time) {
+      return "it has finished and its time to live is over, so Kubernetes would delete it again"
+    }
     if object.isEnding { return "it was being deleted then. Choose an earlier moment with --at" }
     let hasNewDefinition = Self.holders(of: key).contains {
       $0.parts.resource == ObjectKey.definitions && planned.contains($0)
@@ -301,33 +342,14 @@ package struct UndoPlan: Sendable {
   }
 }
 
-extension UndoPlan {
-  private static let outsideLimit = 20
-
-  /// What it does, and what it cannot do.
-  package var lines: [String] {
-    var lines: [String] = []
-    let shown = keys.filter { $0.parts.resource != "ipaddresses" }
-    let names = Dictionary(grouping: shown, by: \.parts.resource)
-    if !shown.isEmpty { lines.append("These come back as they were:") }
-    for (resource, keys) in names.sorted(by: { $0.key < $1.key }) {
-      lines.append("  \(resource): \(shortList(keys.map(\.parts.name)))")
+extension StoredObject {
+  /// Returns whether a Job has finished, and its `ttlSecondsAfterFinished` are over.
+  fileprivate func hasExpired(at time: Timestamp) -> Bool {
+    let end = message[3].all(1).first {
+      ["Complete", "Failed"].contains($0.text(1)) && $0.text(2) == "True"
     }
-    for (volume, node) in volumes.sorted(by: { $0.key < $1.key }) {
-      lines.append("The data of \(volume) leaves the trash on \(node), as it was at its deletion.")
-    }
-    if !replaced.isEmpty {
-      lines.append("These were made anew, and stay: \(shortList(replaced.map(\.description))).")
-    }
-    if !outside.isEmpty {
-      lines.append("These belong to no namespace, and stay deleted. To bring one back:")
-      lines += outside.prefix(Self.outsideLimit).map { "  muster undo \($0.arguments)" }
-    }
-    if outside.count > Self.outsideLimit {
-      lines.append("  and \(outside.count - Self.outsideLimit) more; see: muster history")
-    }
-    if !missing.isEmpty { lines.append("These cannot come back:") }
-    lines += missing.sorted { $0.key < $1.key }.map { "  \($0.key): \($0.value)" }
-    return lines.map { escapedForDisplay($0) }
+    guard let end, message[2].has(8) else { return false }
+    let seconds = Double(end[4].number(1) ?? 0) + Double(message[2].number(8) ?? 0)
+    return seconds * 1000 <= Double(time.milliseconds)
   }
 }

@@ -1,21 +1,22 @@
 import Basics
 import Membership
 package import ObjectArchive
+import PlainText
 import Platform
 
 /// What `muster undo` takes back: it follows from the object's changes.
 package struct UndoTarget: Sendable {
   package let key: ObjectKey
   /// The moment to which it returns, and the archive's end.
-  package let then: ArchivePosition
+  package private(set) var then: ArchivePosition
   package let now: ArchivePosition
   /// The object at those two moments. `present` is nil if it is deleted.
-  package let past: ObjectChange
+  package private(set) var past: ObjectChange
   package let present: ObjectChange?
   /// The change that is taken back; nil if a moment was named.
   package private(set) var change: ObjectChange?
-  /// What was deleted from a namespace just before `then`, and so does not come back.
-  package private(set) var leftOut: EarlierDeletions?
+  /// What went with the same command; nil unless the object was deleted.
+  package private(set) var together: DeletedTogether?
 
   /// - Parameters:
   ///   - moment: nil for the one before the last deletion or edit.
@@ -39,16 +40,18 @@ package struct UndoTarget: Sendable {
     present = try archive.object(key, at: now)
     if let moment {
       then = moment
+      if present == nil, changes.last?.change.isDeletion == true {
+        let deletion = Self.beginning(ofDeletionIn: changes[...])
+        together = try DeletedTogether(with: deletion, in: archive, at: now)
+      }
     } else {
       let last = try Self.lastStep(in: changes, of: key, present, archive, option)
       change = last.change
-      let earlier =
-        last.change.action == .changed ? nil : try EarlierDeletions(before: last, in: archive)
-      if let earlier, earlier.hasClaim {
-        then = earlier.before
-      } else {
-        then = last.position.previous
-        if key.parts.resource == "namespaces", earlier?.keys.isEmpty == false { leftOut = earlier }
+      then = last.position.previous
+      if last.change.action != .changed {
+        let earlier = try EarlierDeletions(before: last, in: archive)
+        if earlier.hasClaim { then = earlier.before }
+        together = try DeletedTogether(with: last, in: archive, at: now)
       }
     }
     guard let past = try archive.object(key, at: then) else {
@@ -57,6 +60,33 @@ package struct UndoTarget: Sendable {
         .refused)
     }
     self.past = past
+  }
+
+  /// Goes back to the moment before an object's last write, unless that would leave out something
+  /// that was made or edited since.
+  /// - Returns: whether it did.
+  package mutating func precedeLastWrite(of other: ObjectKey, in archive: ArchiveReader) throws
+    -> Bool
+  {
+    guard let write = try archive.objects(at: then, where: { $0 == other }).first,
+      write.position.incarnation == then.incarnation, write.change.action == .changed,
+      archive.catalog.base(for: write.position.previous) != nil,
+      let earlier = try archive.object(key, at: write.position.previous)
+    else { return false }
+    var query = ChangeQuery()
+    query.namespace = other.parts.namespace
+    query.after = write.position
+    let since = try query.run(on: archive).changes.filter { $0.position <= then }.map(\.change)
+    let gone = Set(since.filter(\.isDeletion).map(\.key))
+    // Helm's hooks leave Jobs and pods.
+    guard
+      since.allSatisfy({
+        gone.contains($0.key) || ["jobs", "pods"].contains($0.key.parts.resource)
+      })
+    else { return false }
+    then = write.position.previous
+    past = earlier
+    return true
   }
 
   /// Returns the last edit of an object that exists, or else the beginning of its deletion.
@@ -74,7 +104,7 @@ package struct UndoTarget: Sendable {
         "\(name) has not changed in the archive's time. "
           + (isNamespace ? wayToContent : archive.reach), .refused)
     }
-    let isDeletion = [.deleting, .deleted].contains(last.change.action)
+    let isDeletion = last.change.isDeletion
     if present == nil, !isDeletion {
       throw Failure(
         "\(name) vanished in a gap of the archive. To bring back its last known version: muster "
@@ -86,7 +116,7 @@ package struct UndoTarget: Sendable {
     guard earlier.last?.change.action == .deleted else {
       throw Failure(
         "\(name) has not changed since it was made, at \(last.change.time.rfc3339). "
-          + (isNamespace ? wayToContent : "To remove it: muster kubectl delete \(name)\(option)"),
+          + (isNamespace ? wayToContent : wayToRemove(key, present, option)),
         .refused)
     }
     let before = try EarlierDeletions(before: beginning(ofDeletionIn: earlier), in: archive).before
@@ -106,6 +136,18 @@ package struct UndoTarget: Sendable {
     throw Failure(
       "\(name) was deleted, and exists again since \(last.change.time.rfc3339). undo never "
         + "overwrites that. \(way)", .refused)
+  }
+
+  /// Helm would go on listing a release whose objects kubectl has deleted.
+  private static func wayToRemove(_ key: ObjectKey, _ present: ObjectChange?, _ option: String)
+    -> String
+  {
+    guard let release = present.flatMap({ StoredObject($0.value) })?.helmRelease else {
+      return "To remove it: muster kubectl delete \(key.arguments)\(option)"
+    }
+    let words = [release.name, "-n", release.namespace].map { shellQuotedForDisplay($0) }
+    return "To remove it with its whole release: muster helm\(option) uninstall "
+      + words.joined(separator: " ")
   }
 
   private static func beginning(ofDeletionIn changes: ArraySlice<ArchivedChange>) -> ArchivedChange

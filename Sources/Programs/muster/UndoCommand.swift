@@ -42,7 +42,6 @@ struct UndoCommand: AsyncParsableCommand {
 
   /// So that the plan fits into one event.
   private static let sizeLimit = 240 << 10
-  private static let writeAttempts = 10
 
   func run() async throws { try await undo(skipsLast: false) }
 
@@ -56,14 +55,19 @@ struct UndoCommand: AsyncParsableCommand {
       let reader = archive.reader
       let key = try reader.key(
         of: try typed.resource(in: reader), named: name, in: scope.namespace ?? "default")
-      let target = try UndoTarget(
+      var target = try UndoTarget(
         key, at: try at.map(archive.position), of: reader, option: directory.option,
         skipsLast: skipsLast)
       let isEdit =
         target.present != nil && [nil, .changed].contains(target.change?.action)
         && (at == nil || key.parts.resource != "namespaces")
-      let survey = try UndoSurvey(agent, reader, target)
-      return (target, try await survey.plan(onlyClaims: isEdit), isEdit)
+      var plan = try await UndoSurvey(agent, reader, target).plan(onlyClaims: isEdit)
+      while let record = plan.uninstallingRecords.first,
+        try target.precedeLastWrite(of: record, in: reader)
+      {
+        plan = try await UndoSurvey(agent, reader, target).plan(onlyClaims: isEdit)
+      }
+      return (target, plan, isEdit)
     }
     guard isEdit else { return try await bringBack(target, plan) }
     try await revert(target, claims: plan, maySkip: at == nil && !skipsLast)
@@ -88,29 +92,25 @@ struct UndoCommand: AsyncParsableCommand {
   }
 
   private func bringBack(_ target: UndoTarget, _ plan: UndoPlan) async throws {
+    let leftOut = plan.linesOfLeftOut(target.together, option: agent.directory.option)
     guard !plan.keys.isEmpty else {
-      Terminal.out(plan.lines.map { $0 + "\n" }.joined())
+      Terminal.out((plan.lines + leftOut).map { $0 + "\n" }.joined())
       guard plan.missing.isEmpty else { throw Failure("nothing can come back", .refused) }
       guard target.change == nil else {
         throw Failure(
           "\(target.key.arguments) came back already, and has not changed since", .refused)
       }
-      return Terminal.out("Nothing of that moment is missing.\n")
+      return Terminal.out("Nothing \(leftOut.isEmpty ? "" : "else ")of that moment is missing.\n")
     }
     let undo = try event(for: target, plan)
-    var lines = plan.lines
-    if let earlier = target.leftOut {
-      let names = shortList(earlier.keys.sorted().map(\.description))
-      let command = "muster undo \(target.key.arguments) --at revision:\(earlier.before.revision)"
-      lines.append(
-        escapedForDisplay(
-          "Just before, \(names) went. For that, too: \(command)\(agent.directory.option)"))
-    }
-    guard try confirm(target, lines) else { return }
+    guard try confirm(target, plan.lines + leftOut) else { return }
     try await carryOut(undo)
     let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
     try await awaitVolumes(of: plan)
-    Terminal.out("\(counted(count, "object")) came back. Controllers make their pods anew.\n")
+    let outlook =
+      leftOut.isEmpty
+      ? "Controllers make their pods anew." : "Their pods may need what stays deleted; see above."
+    Terminal.out("\(counted(count, "object")) came back. \(outlook)\n")
     try requireWhole(plan)
   }
 
@@ -156,6 +156,12 @@ struct UndoCommand: AsyncParsableCommand {
         "\(shortList(plan.missing.keys.sorted().map(\.description))) did not come back", .incomplete
       )
     }
+    guard let key = plan.uninstallingRecords.first, let record = key.helmRecord else { return }
+    let words = [record.release, record.revision, "-n", key.parts.namespace]
+    throw Failure(
+      "Helm had begun to uninstall that release. To go on with it: muster helm"
+        + "\(agent.directory.option) rollback "
+        + words.map { shellQuotedForDisplay($0) }.joined(separator: " "), .incomplete)
   }
 
   /// - Parameters:
@@ -193,11 +199,21 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path + "?dryRun=All", "-f", "-"], input: text)
-    let lines = ["This changes:"] + edit.changes.flatMap(\.lines).map { "  " + $0 }
+    var lines = ["This changes:"] + edit.changes.flatMap(\.lines).map { "  " + $0 }
+    let stuck = StuckPods(from: present, to: edit.object)
+    var unready: [String] = []
+    if let stuck {
+      unready = stuck.names(in: try await kubectl.json(["get", "--raw", stuck.path]))
+    }
+    if !unready.isEmpty {
+      lines.append("These pods are not ready, and are replaced: \(unready.joined(separator: ", "))")
+    }
     guard try confirm(target, lines + claims.lines) else { return }
     if !claims.keys.isEmpty || !reason.isEmpty { try await carryOut(event(for: target, claims)) }
     try await replace(at: path, with: past, as: edit, kubectl)
-    try await returnFields(at: path, toManagersOf: past, kubectl)
+    let aftermath = EditAftermath(target.key, at: path, kubectl, option: agent.directory.option)
+    try await aftermath.returnFields(toManagersOf: past)
+    if let stuck, !unready.isEmpty { try await aftermath.replacePods(unready, of: stuck) }
     try await awaitVolumes(of: claims)
     Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
     try requireWhole(claims)
@@ -215,26 +231,5 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
-  }
-
-  /// It takes a write of its own, which may meet a controller's write of the status.
-  private func returnFields(at path: String, toManagersOf past: JSONValue, _ kubectl: LiveKubectl)
-    async throws
-  {
-    var problem = ""
-    for _ in 1...Self.writeAttempts {
-      do {
-        let present = try await kubectl.json(["get", "--raw", path])
-        guard let object = EditUndo.withManagers(of: past, present) else { return }
-        let text = String(decoding: try JSONText(encoding: object).bytes, as: UTF8.self)
-        _ = try await kubectl.run(["replace", "--raw", path, "-f", "-"], input: text)
-        return
-      } catch {
-        problem = String("\(error)".trimmingPrefix("nothing was changed: "))
-      }
-    }
-    throw Failure(
-      "the edit is taken back, but its fields now belong to kubectl (\(problem)). Give the next "
-        + "helm upgrade or server-side apply --force-conflicts", .incomplete)
   }
 }

@@ -37,6 +37,7 @@ struct UndoSurvey {
     let then = try archive.objects(at: target.then, where: target.concerns).loaded()
     let now = try archive.objects(at: target.now, where: target.concerns).loaded()
     var facts = UndoPlan.Facts()
+    facts.time = .now
     for object in then { facts.then.updateValue(StoredObject(object.value), forKey: object.key) }
     for object in now { facts.now.updateValue(StoredObject(object.value), forKey: object.key) }
     if onlyClaims, facts.claims(below: target.key).isEmpty {

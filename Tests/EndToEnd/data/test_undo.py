@@ -13,7 +13,7 @@ from cluster import SERVERS, SINGLE, Cluster, Object, objects
 from machines import Machine, desk, wait_until, write
 from support import bank
 from support.checks import expect, refused
-from support.history import add_widgets, delete_namespace
+from support.history import add_widgets, delete_namespace, now
 from support.nodes import leader
 
 ADDRESS = "10.0.0.200"
@@ -122,6 +122,65 @@ def test_undo_helm_release(cluster: Cluster) -> None:
 def test_undo_resumed(cluster: Cluster) -> None:
     """A deleted Helm release comes back, although the leader is killed while it writes the objects."""
     undo_with_kills(cluster, "the namespace is back", "the last object is back")
+
+
+def follow_undo(cluster: Cluster, said: str) -> None:
+    """Types the first undo that an undo has advised."""
+    advice = re.search(r"^  (muster undo [^#\n]*)", said, re.MULTILINE)
+    assert advice, f"this names nothing that stays deleted:\n{said}"
+    cluster.type(cluster.machines[0], f"{advice[1]} --yes")
+
+
+@pytest.mark.shape(SINGLE)
+def test_helm_after_undo(cluster: Cluster) -> None:
+    """Helm goes on after its install, its upgrade and its uninstall were each taken back."""
+    server = cluster.machines[0]
+    binding = "create clusterrolebinding store --clusterrole view --serviceaccount store:default"
+    manifest = server.shell(f"muster kubectl {binding} --dry-run=client -o yaml")
+    write(server.path("/root/store/templates/binding.yaml"), manifest)
+    install(cluster)
+
+    def helm(words: str) -> None:
+        cluster.type(server, f"muster helm {words} -n store")
+
+    def release(greeting: str) -> None:
+        helm(f"upgrade --install store /root/store --set greeting={greeting} --wait")
+        require_served(server, greeting, 10000)
+
+    # An undo deletes nothing, so it names Helm's own way back from an install.
+    code, said = server.attempt("muster undo deployment/page -n store --yes")
+    assert code == 6 and "muster helm uninstall store -n store" in said, said
+    helm("uninstall store --wait")
+    release("installed")
+
+    # The database's pod never gets ready with that image, and its StatefulSet waits for that.
+    chart = server.path("/root/store/templates/all.yaml")
+    whole = chart.read_text()
+    chart.write_text(whole.replace("image: bank:1", "image: bank:wrong"))
+    helm("upgrade store /root/store --set greeting=bad")
+    chart.write_text(whole)
+    expect("the pod has the bad image", server, f"{KUBECTL} get pod database-0 -o yaml", "bank:wrong")
+    for name in "statefulset/database", "secret/page", "deployment/page":
+        cluster.type(server, f"muster undo {name} -n store --yes")
+    require_served(server, "installed", 10000)
+    release("mended")
+    cluster.type(server, "muster undo secret/page -n store --yes")
+    helm("rollback store 1 --wait")
+    require_served(server, "installed", 10000)
+
+    before = now()
+    helm("uninstall store --wait")
+    cluster.type(server, f"muster undo namespace/store --at {before} --yes")
+    server.shell("muster kubectl get clusterrolebinding store")
+    require_served(server, "installed", 10000)
+    release("upgraded")
+
+    helm("uninstall store")
+    server.shell(f"{KUBECTL} wait --for delete pods --all --timeout 2m")
+    follow_undo(cluster, cluster.type(server, "muster undo deployment/page -n store --yes"))
+    server.shell("muster kubectl get clusterrolebinding store")
+    require_served(server, "upgraded", 10000)
+    release("last")
 
 
 @pytest.mark.shape(SINGLE)

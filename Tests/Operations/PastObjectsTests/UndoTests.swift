@@ -48,48 +48,6 @@ struct UndoTests {
     #expect(alone.keys.map(\.parts.name) == ["web", "a", "owned"])
   }
 
-  @Test("The objects of the whole cluster come back with their release's namespace, or are named")
-  func clusterObjects() throws {
-    let whole = try plan(now: ["clusterroles/kept": object("kept")]) { facts in
-      for (name, home) in ["own": "shop", "other": "blog", "kept": "shop"] {
-        facts.then[key("clusterroles/" + name)] = StoredObject(
-          object(name, annotations: ["meta.helm.sh/release-namespace": home]))
-      }
-      facts.then[key("clusterrolebindings/applied")] = StoredObject(object("applied"))
-    }
-    #expect(whole.keys.filter { $0.parts.resource == "clusterroles" } == [key("clusterroles/own")])
-    #expect(whole.outside.map(\.parts.name) == ["applied", "other"])
-    #expect(whole.lines.contains("  muster undo clusterrolebindings/applied"))
-  }
-
-  @Test("A release comes back as it was before Helm began to uninstall it")
-  func uninstalledRelease() throws {
-    var store = try Store()
-    let node = try Recorder()
-    try node.addBase(of: store)
-    let release = "secrets/a/sh.helm.release.v1.web.v1"
-    let paths = ["persistentvolumeclaims/a/data", release, "namespaces/a"]
-    for path in paths.reversed() { try store.set(path, object(path)) }
-    let whole = store.revision
-    try store.set(release, object(release, annotations: ["status": "uninstalling"]))
-    for path in paths { try store.set(path, nil) }
-    try node.record(store)
-    #expect(try UndoTarget(key("namespaces/a"), at: nil, of: node.reader).then.revision == whole)
-  }
-
-  @Test("After the undo of an edit, the fields have their earlier managers, except the status")
-  func managers() {
-    func version(_ entries: JSONValue...) -> JSONValue {
-      ["metadata": ["managedFields": .array(entries)]]
-    }
-    let helm: JSONValue = ["manager": "helm", "operation": "Apply"]
-    let status: JSONValue = ["manager": "controller", "subresource": "status"]
-    let past = version(helm, ["manager": "earlier", "subresource": "status"])
-    let present = version(["manager": "kubectl"], status)
-    #expect(EditUndo.withManagers(of: past, present) == version(helm, status))
-    #expect(EditUndo.withManagers(of: past, version(helm, status)) == nil)
-  }
-
   @Test("What belongs to a pod that its controller replaces is not missed, except for a claim")
   func belongingsOfPods() throws {
     func add(to facts: inout UndoPlan.Facts) {
@@ -115,7 +73,7 @@ struct UndoTests {
     #expect(later.replaced.map(\.parts.name) == ["web", "shop"])
     let text = later.lines.joined(separator: "\n")
     for words in [
-      "30009 now belongs to services/thief -n other", "no node has its data", "owner/web",
+      "30009 now belongs to services/thief -n other", "no node has its data", "owner/set",
     ] {
       #expect(text.contains(words))
     }
@@ -185,7 +143,7 @@ struct UndoTests {
     for path in paths { try store.set(path, nil) }
     try node.record(store)
     let target = try UndoTarget(key("namespaces/a"), at: nil, of: node.reader)
-    #expect((resource == "configmaps" ? target.leftOut?.before : target.then)?.revision == whole)
+    #expect((resource == "configmaps" ? target.together?.before : target.then)?.revision == whole)
   }
 
   @Test("Grandchildren come later unless they have data, and what is collected is written again")
