@@ -80,14 +80,14 @@ package struct MetricsServerController: Controller {
     ]
     let metadata: JSONValue = ["annotations": ["muster/authority": .string(version.fingerprint)]]
     let pin = Pin.metricsServer
-    func fields(_ version: String) -> JSONValue {
+    func fields(_ image: String) -> JSONValue {
       objects.daemonSet(
-        container: Self.container.merged(with: ["image": .string(pin.image(version))]),
+        container: Self.container.merged(with: ["image": .string(image)]),
         pod: ["metadata": metadata, "spec": spec])
     }
     return objects.keepPods(
-      fields(pin.chosen(in: pass.cluster.setup) ?? pin.versions[0]),
-      earlier: fields(pin.versions[pin.versions.count - 1]), &pass)
+      fields(pin.image(in: pass.cluster.setup)),
+      earlier: fields(pin.image(pin.versions[pin.versions.count - 1])), &pass)
   }
 
   /// The API servers keep trying an APIService, and write the outcome into its status.

@@ -52,6 +52,17 @@ package enum Pin: String, CaseIterable, Sendable {
     Self.number(version).map { "\(repository ?? rawValue):v\($0)" } ?? version
   }
 
+  /// Returns the image that a cluster's pods run. It has the pinned digest if it comes from its
+  /// public registry. A mirror or an archive may have the same image under another digest.
+  package func image(in setup: KubernetesSetup, digests: [String: String] = Pin.digests) -> String {
+    let name = image(chosen(in: setup) ?? versions[0])
+    let ownSources = [SettingKey.registry + name.prefix { $0 != "/" }, SettingKey.image + name]
+    guard let digest = digests[name], setup[\.programs]?.source.isEmpty == true,
+      ownSources.allSatisfy({ setup[$0] == nil })
+    else { return name }
+    return "\(name)@sha256:\(digest)"
+  }
+
   /// Returns `1.4.3` for that text or `v1.4.3`; nil for what is no version.
   package static func number(_ text: String) -> String? {
     let bare = text.trimmingPrefix("v")

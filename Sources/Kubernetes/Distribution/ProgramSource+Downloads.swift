@@ -81,19 +81,25 @@ extension ProgramSource {
     return transfer.output
   }
 
-  func publishedDigest(of file: Download) async throws -> Digest {
+  private func pinnedDigest(of file: Download) -> Digest? {
+    isNamed ? nil : pinned.digests[file.address].flatMap { Digest($0) }
+  }
+
+  /// Returns the pinned digest of a file, or else the one that is published beside it.
+  func expectedDigest(of file: Download) async throws -> Digest {
+    if let digest = pinnedDigest(of: file) { return digest }
     guard let digest = file.digest(in: try await content(of: file.checksum)) else {
       throw Failure("\(url(file.checksum)) has no SHA-256 of \(file.name)", .damaged)
     }
     return digest
   }
 
-  /// Returns a file that has its published digest.
+  /// Returns a file that has its expected digest.
   func verified(_ file: Download, progress: (Int64) -> Void) async throws -> (
     path: String, digest: Digest
   ) {
     progress(0)
-    let digest = try await publishedDigest(of: file)
+    let digest = try await expectedDigest(of: file)
     let path = "\(staging)/\(digest)-\(file.programs[0])"
     var mayBeStale = store.directory.exists(path)
     if mayBeStale, try await ChunkedFile.digestAside(of: path) == digest { return (path, digest) }
@@ -105,16 +111,22 @@ extension ProgramSource {
       if code == 0, try await ChunkedFile.digestAside(of: path) == digest { break }
       // 33 and 36: the server cannot resume.
       if [0, 33, 36].contains(code) { unlink(path) }
-      if code == 0, !mayBeStale {
-        throw Failure(
-          "\(url(file.address)) does not have the SHA-256 that is published beside it, and was "
-            + "deleted. Repeat the command; if that stays, mend the mirror", .damaged)
-      }
+      if code == 0, !mayBeStale { throw mismatch(of: file) }
       let goesOn = [0, 33, 36].contains(code) || FileStatus(path)?.size ?? 0 > before
       guard goesOn, attempt < 10 else { throw transfer.failure(at: url(file.address)) }
       mayBeStale = store.directory.exists(path)
     }
     return (path, digest)
+  }
+
+  private func mismatch(of file: Download) -> Failure {
+    let (digest, cure) =
+      pinnedDigest(of: file) == nil
+      ? ("is published beside it", "mend the mirror")
+      : ("this release of muster has pinned", "somebody has changed the file, so do not use it")
+    return Failure(
+      "\(url(file.address)) does not have the SHA-256 that \(digest), and was deleted. Repeat the "
+        + "command; if that stays, \(cure)", .damaged)
   }
 
   private func download(_ address: String, to path: String, _ progress: (Int64) -> Void)

@@ -6,6 +6,7 @@ package import Membership
 import NodeFiles
 import PlainText
 import Platform
+import Projections
 
 /// The projects' own servers, a mirror of them, or a directory.
 package struct ProgramSource: Sendable {
@@ -19,6 +20,9 @@ package struct ProgramSource: Sendable {
   /// Is called as soon as a downloaded set has the programs with which Kubernetes begins. The
   /// others arrive meanwhile.
   package var begin: (@Sendable (ProgramSet) async throws -> Void)?
+
+  /// What the release has tried. It holds for the projects' servers, and not for a named source.
+  var pinned = (patch: Pin.kubernetesPatch, digests: Pin.digests)
 
   var staging: String { store.directory.programs + "/incoming" }
   /// Whether the operator has named it. Only then may an earlier version of a companion or a tool
@@ -88,7 +92,7 @@ package struct ProgramSource: Sendable {
     } else {
       let original = isCopy && model?.architecture == ProgramStore.architecture ? model : nil
       if let original { digests = try take(whatIsHereOf: original, among: files, to: ready) }
-      for file in late { digests[file.programs[0]] = try await publishedDigest(of: file) }
+      for file in late { digests[file.programs[0]] = try await expectedDigest(of: file) }
       let first = files.filter { digests[$0[0].programs[0]] == nil }
       let arrived = try await get(
         first, of: first.count + late.count, like: original, to: ready, progress)
@@ -168,8 +172,8 @@ package struct ProgramSource: Sendable {
   // MARK: The release
 
   private func release(_ version: String?) async throws -> KubernetesRelease {
-    var typed = version ?? Download.defaultRelease
-    if version == nil, !isUnpacked, try await lacks(Self.newestPatch(of: typed)) {
+    var typed = version ?? (isNamed ? nil : pinned.patch) ?? Download.defaultRelease
+    if version == nil, isNamed, !isUnpacked, try await lacks(Self.newestPatch(of: typed)) {
       warn(
         "the source lacks \(Self.newestPatch(of: typed)), so \(Download.earlierDefault) is taken")
       typed = Download.earlierDefault

@@ -46,21 +46,33 @@ private struct PinList: Encodable {
     var name: String
     var version: String
     var image: String?
-    /// Each file for both processors, with the file that has its SHA-256.
+    /// The pinned digest of the image.
+    var sha256: String?
+    /// The pinned patch of Kubernetes.
+    var patch: String?
+    /// Each file for both processors, with the file that has its SHA-256, and the pinned one.
     var files: [[String: String]]
   }
 
   let schemaVersion = 1
   let pins = Pin.allCases.map { pin in
     let version = pin.versions[0]
-    let files = ["amd64", "arm64"].flatMap { Download.all(of: pin, version, for: $0) }
+    let patch = pin == .kubernetes ? Pin.kubernetesPatch : nil
+    let image = pin.repository.map { _ in pin.image(version) }
+    let files = ["amd64", "arm64"].flatMap { Download.all(of: pin, patch ?? version, for: $0) }
     return Row(
-      name: pin.rawValue, version: version, image: pin.repository.map { _ in pin.image(version) },
-      files: files.map { ["address": $0.address, "checksum": $0.checksum] })
+      name: pin.rawValue, version: version, image: image, sha256: image.flatMap { Pin.digests[$0] },
+      patch: patch,
+      files: files.map {
+        ["address": $0.address, "checksum": $0.checksum, "sha256": Pin.digests[$0.address]]
+          .compactMapValues(\.self)
+      })
   }
 
   var pretty: String {
-    TextTable(header: ["NAME", "VERSION"], rows: pins.map { [$0.name, $0.image ?? $0.version] })
-      .render()
+    TextTable(
+      header: ["NAME", "VERSION"], rows: pins.map { [$0.name, $0.image ?? $0.patch ?? $0.version] }
+    )
+    .render()
   }
 }

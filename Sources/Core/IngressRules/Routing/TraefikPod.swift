@@ -122,9 +122,7 @@ package struct TraefikPod {
     return flags.map { "--\($0)=\($1)" }.sorted()
   }
 
-  private var image: String {
-    Pin.traefik.image(Pin.traefik.chosen(in: cluster.setup) ?? Pin.traefik.versions[0])
-  }
+  private var image: String { Pin.traefik.image(in: cluster.setup) }
 
   /// Traefik reads the CA only at its start, so it restarts at each stage of a rotation.
   private var template: JSONValue {
