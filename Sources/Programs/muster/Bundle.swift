@@ -14,8 +14,7 @@ struct Bundle: AsyncParsableCommand {
     discussion: """
       It holds the log's events, what the commands find in them and, if an agent runs, its present \
       state; the list of contents is printed first. No secret and no private key is in it; with \
-      --redact no address, no reason and no digest of an invitation either. Use --redact while an \
-      invitation for muster join --token-file is open.
+      --redact no address, no reason and no value of a setting either.
 
       Examples:
 
@@ -26,7 +25,7 @@ struct Bundle: AsyncParsableCommand {
   @Argument(
     file: "The archive to make, like support.tar; - for standard output.", valueName: "target")
   var target: String
-  @Flag(help: "Replace addresses and the digests of invitations, and remove reasons.")
+  @Flag(help: "Replace addresses, and remove reasons and the values of settings.")
   var redact = false
   @Flag(help: "Only list what it would hold.")
   var dryRun = false

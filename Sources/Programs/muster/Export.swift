@@ -1,6 +1,8 @@
 import ArgumentParser
+import Basics
 import EventHistory
 import NodeFiles
+import Platform
 import Reports
 
 struct Export: AsyncParsableCommand {
@@ -8,9 +10,9 @@ struct Export: AsyncParsableCommand {
     commandName: "export",
     abstract: "Write history into one file that can be mailed and read anywhere.",
     discussion: """
-      The file holds events as they were written, with their hashes: readers detect every changed \
-      byte. It contains no secret; with --redact no address, no reason and no digest of an \
-      invitation either. Use --redact while an invitation for muster join --token-file is open.
+      The file holds the events with their hashes: readers detect every changed byte. It leaves \
+      out secrets: the digests of open invitations, and the values of flags that may be \
+      passwords. With --redact it has no address, no reason and no value of a setting either.
 
       Examples:
 
@@ -25,7 +27,7 @@ struct Export: AsyncParsableCommand {
     help: ArgumentHelp("Only these events, like 100..200.", valueName: "range"),
     transform: { try SelectorRange(typed: $0) })
   var range: SelectorRange?
-  @Flag(help: "Replace addresses and the digests of invitations, and remove reasons.")
+  @Flag(help: "Replace addresses, and remove reasons and the values of settings.")
   var redact = false
 
   func run() async throws {
@@ -34,9 +36,9 @@ struct Export: AsyncParsableCommand {
     let file = try NewFile(target)
     let header: ExportHeader
     do {
-      header = try reader.history.export(indexes, redaction: redact ? Redaction() : nil) {
-        try file.write($0)
-      }
+      let history = reader.history
+      let redaction = redact ? Redaction() : try Redaction(ofSecretsIn: history, at: .now)
+      header = try history.export(indexes, redaction: redaction) { try file.write($0) }
     } catch {
       throw reader.explained(error)
     }

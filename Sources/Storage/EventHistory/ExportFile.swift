@@ -124,7 +124,7 @@ extension EventHistory {
     var buffer: [UInt8] = []
     try source.forEach(from: range.lowerBound, through: range.upperBound) { entry in
       var entry = entry
-      try redaction?.apply(to: &entry)
+      try redaction?.apply(to: &entry, after: hash)
       let (value, next) = EntryLayout.whole.encode(entry, after: hash)
       hash = next
       buffer += ExportFraming.bigEndian(UInt32(value.count))

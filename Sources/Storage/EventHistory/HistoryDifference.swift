@@ -188,24 +188,25 @@ package struct Fork: Sendable {
   /// - Throws: `HistoryQueryError` if they belong to different clusters, share no index, or only
   ///   one is redacted, which changes its hashes.
   package init(_ a: EventHistory, _ b: EventHistory, options: (String, String) = ("", "")) throws {
+    let (one, other) = try Self.comparable(a, b)
     names = (a.source.name, b.source.name)
     heads = (a.head, b.head)
     let first = max(a.first, b.first)
     self.first = first
     // An imported cluster begins with the history of another one.
-    let hash = try a.source.chainHash(at: first)
-    let isRelated = try hash != nil && hash == b.source.chainHash(at: first)
+    let hash = try one.chainHash(at: first)
+    let isRelated = try hash != nil && hash == other.chainHash(at: first)
     guard a.source.cluster == b.source.cluster || isRelated else {
       throw HistoryQueryError(
         "\(names.a) is of cluster \(a.source.cluster), \(names.b) of cluster \(b.source.cluster): "
           + "their histories have nothing in common", .damaged)
     }
-    guard a.source.redaction == b.source.redaction else {
+    guard one.redaction == other.redaction else {
       throw HistoryQueryError(
         "one of \(names.a) and \(names.b) is redacted, so their hashes cannot be compared")
     }
     func same(_ index: UInt64) throws -> Bool {
-      try a.source.chainHash(at: index) == b.source.chainHash(at: index)
+      try one.chainHash(at: index) == other.chainHash(at: index)
     }
     var (low, high) = (first - 1, min(a.head, b.head))
     guard low <= high else {
@@ -227,6 +228,21 @@ package struct Fork: Sendable {
     }
     commonIndex = low
     branches = (try Branch(a, after: low, options.0), try Branch(b, after: low, options.1))
+  }
+
+  /// An export without its secrets has other hashes. They agree again once both lack the same.
+  private static func comparable(_ a: EventHistory, _ b: EventHistory) throws -> (
+    any HistorySource, any HistorySource
+  ) {
+    guard [a, b].contains(where: { $0.source.redaction == Redaction.secretsSummary }) else {
+      return (a.source, b.source)
+    }
+    guard a.first == b.first else {
+      throw HistoryQueryError(
+        "one of \(a.source.name) and \(b.source.name) lacks its secrets, so their hashes can be "
+          + "compared only if both begin at the same index")
+    }
+    return (try a.redacted(Redaction()).source, try b.redacted(Redaction()).source)
   }
 
   package var text: String {

@@ -1,31 +1,61 @@
-// Removes from a history what must not be mailed. Every address is replaced by one of the range for
-// documentation (RFC 3849), always by the same one, and reasons are removed. Names, roles and times
-// stay, so that the history can still be read and folded.
-//
-// The digest of an invitation's secret is the key with which a server proves itself to a machine
-// that joins with `--token-file`, so a number takes its place.
+// Removes from a history what must not be mailed: its `LoggedSecrets`, or much more. In the latter
+// case, every address is replaced by one of the range for documentation (RFC 3849), always by the
+// same one, and reasons and values are removed. Names, roles and times stay, so that the history
+// can still be read and folded.
 
-import Basics
+package import Basics
+import EventLog
 import Membership
 import Raft
 import Schema
 
-/// Replaces addresses, reasons and the digests of secrets, consistently over one history.
+/// Replaces parts of events, consistently over one history.
 package struct Redaction: Sendable {
   package static let summary = "addresses, reasons and digests of invitations"
-  package var name: String { Self.summary }
+  /// The name of a redaction that leaves all else, so that the history can begin a cluster.
+  package static let secretsSummary = "secrets"
+  package var name: String { secrets == nil ? Self.summary : Self.secretsSummary }
+  /// Nil if all goes that `summary` names.
+  private var secrets: LoggedSecrets?
   private var hosts: [Host: Host] = [:]
   private var secretCount: UInt64 = 0
 
+  /// Replaces addresses, reasons, values and the digests of all invitations.
   package init() {}
 
-  /// - Throws: `HistoryError` if the entry cannot be decoded, since it could not be redacted.
-  mutating func apply(to entry: inout Entry) throws(HistoryError) {
-    var envelope = try EventHistory.event(entry).envelope.redacted { redacted($0) }
-    if case .tokenIssued(let token) = envelope.event {
-      envelope.event = .tokenIssued(redacted(token))
+  /// Replaces only secrets. Returns nil if the history has none, so that it keeps its hashes.
+  package init?(ofSecretsIn history: EventHistory, at now: Timestamp) throws {
+    guard history.source.redaction == nil, history.first <= history.head else { return nil }
+    let found = try LoggedSecrets(in: history, at: now)
+    if found.isEmpty { return nil }
+    secrets = found
+  }
+
+  /// Returns another text of the same cluster without the secrets.
+  func hidden(in text: String) -> String { secrets?.hidden(in: text) ?? text }
+
+  /// - Parameter hash: the new chain hash before the entry.
+  /// - Throws: `HistoryError` if the entry cannot be decoded, and more than secrets have to go.
+  mutating func apply(to entry: inout Entry, after hash: ChainHash) throws(HistoryError) {
+    let original: Envelope
+    do { original = try EventHistory.event(entry).envelope } catch {
+      if secrets != nil { return }
+      throw error
     }
-    entry.payload = envelope.encoded()
+    var envelope = secrets?.hidden(in: original) ?? original.redacted { redacted($0) }
+    switch envelope.event {
+    case .tokenIssued(let token) where secrets?.invitations.contains(token.id) ?? true:
+      envelope.event = .tokenIssued(redacted(token))
+    case .clusterImported(var imported) where imported.sourceIndex + 1 == entry.index:
+      imported.sourceHash = Digest(bytes: hash.bytes) ?? imported.sourceHash
+      envelope.event = .clusterImported(imported)
+    default: break
+    }
+    // The fingerprint would confirm a guess of the value.
+    if envelope.event.settings.contains(where: { $0.value == Envelope.redactedText }) {
+      envelope.fingerprint = 0
+    }
+    if envelope != original || secrets == nil { entry.payload = envelope.encoded() }
   }
 
   private mutating func redacted(_ token: TokenIssued) -> TokenIssued {
@@ -49,5 +79,14 @@ package struct Redaction: Sendable {
     let host = hosts[address.host] ?? .ipv6(high: 0x2001_0db8 << 32, low: UInt64(number))
     hosts[address.host] = host
     return Address(host: host, port: address.port) ?? address
+  }
+}
+
+extension EventHistory {
+  /// Returns a copy in memory, with that redaction.
+  func redacted(_ redaction: Redaction) throws -> EventHistory {
+    var bytes: [UInt8] = []
+    try export(redaction: redaction) { bytes += $0 }
+    return EventHistory(try ExportSource(bytes, name: source.name))
   }
 }

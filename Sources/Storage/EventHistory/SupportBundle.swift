@@ -1,5 +1,5 @@
 // A support archive: the history, as text and as a file that every tool reads, and the tools'
-// results. It contains only the log, which holds no secret, and the agent's answers. Other files of
+// results. It contains only the log and the agent's answers, both without secrets. Other files of
 // the data directory (keys, the socket, certificates) are never opened.
 
 package import Basics
@@ -49,11 +49,21 @@ package struct SupportBundle: Sendable {
     self.made = made
     manifest = ""
     problem = damage
-    for answer in live { add(answer.name, answer.words, answer.text) }
+    var redaction: Redaction?
+    var isReadable = history.first <= history.head
+    do {
+      redaction = isRedacted ? Redaction() : try Redaction(ofSecretsIn: history, at: made)
+    } catch  where Self.isDamage(error) {
+      problem = problem ?? "\(error)"
+      isReadable = false
+    }
+    for answer in live {
+      add(answer.name, answer.words, redaction?.hidden(in: answer.text) ?? answer.text)
+    }
     let examined = HistoryVerification(history, log: log, damage: damage)
-    if history.first <= history.head {
+    if isReadable {
       do {
-        try describe(history, isRedacted)
+        try describe(history, redaction)
       } catch  where Self.isDamage(error) {
         problem = problem ?? (isRedacted ? Self.redactedProblem : "\(error)")
       }
@@ -78,13 +88,9 @@ package struct SupportBundle: Sendable {
       "redacted: "
       + (isRedacted
         ? "\(Redaction.summary) (each address is replaced by the same one everywhere)"
-        : "nothing; addresses and reasons are in it (--redact removes them)") + "\n"
+        : "\(redaction?.name ?? "nothing"); addresses and reasons are in it (--redact removes them)")
+      + "\n"
     text += "names of nodes and actors are in it; secrets and private keys are not\n"
-    if !isRedacted, history.source.redaction != Redaction.summary {
-      text +=
-        "digests of invitations are in it: while one is open, a reader can pose as a server to a "
-        + "machine that joins with --token-file (--redact removes them)\n"
-    }
     text += "holds\n"
     for file in files { text += "  \(file.name)  \(file.bytes.count) bytes  \(file.words)\n" }
     manifest = text
@@ -101,9 +107,9 @@ package struct SupportBundle: Sendable {
     }
   }
 
-  private mutating func describe(_ history: EventHistory, _ isRedacted: Bool) throws {
+  private mutating func describe(_ history: EventHistory, _ redaction: Redaction?) throws {
     var export: [UInt8] = []
-    try history.export(redaction: isRedacted ? Redaction() : nil) { export += $0 }
+    try history.export(redaction: redaction) { export += $0 }
     let source = try ExportSource(export, name: "history.muster")
     let shown = EventHistory(source)
     add("history.muster", "all events, for muster ... --file", export)

@@ -253,26 +253,6 @@ import Testing
     #expect(file.source.redaction != nil)
   }
 
-  @Test("No redacted file has the digest of an invitation, which is the key of a server's proof")
-  func redactedInvitations() throws {
-    let story = try HistoryBuilder.sample()
-    let digests = story.cluster.tokens.flatMap(\.issued.secrets).map(\.hash)
-    try #require(!digests.isEmpty)
-    for isRedacted in [false, true] {
-      let bundle = try SupportBundle(
-        story.history, log: nil, isRedacted: isRedacted, made: story.now, version: "0")
-      var archive: [UInt8] = []
-      try bundle.write { archive += $0 }
-      for bytes in [archive, try story.history.bytes(redacted: isRedacted)] {
-        let found = digests.filter { digest in
-          [digest.bytes, Array(digest.description.utf8)].contains { bytes.contains($0) }
-        }
-        #expect(found == (isRedacted ? [] : digests))
-      }
-      #expect(bundle.manifest.contains("digests of invitations are in it") == !isRedacted)
-    }
-  }
-
   @Test("Support archives contain no secrets and, if redacted, no addresses")
   func bundle() throws {
     let story = try HistoryBuilder.sample()

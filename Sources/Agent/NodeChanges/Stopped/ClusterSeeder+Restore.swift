@@ -66,25 +66,6 @@ package struct RestoredContent {
     }
   }
 
-  /// Returns a finished rollout of the `settings` that differ. It is in the log before the agent
-  /// starts, so nothing ever runs with the old values.
-  func entries(after state: Cluster, term: UInt64, on node: String) -> [Entry] {
-    let changes = settings.filter { state.setup[$0.key] != $0.value }
-    guard !changes.isEmpty, state.setup.since != nil else { return [] }
-    let first = state.lastIndex + 1
-    let events: [SetupEvent] = [
-      .rolloutBegun(RolloutPlan(changing: changes)),
-      .rolloutAdvanced(RolloutPosition(after: first, stage: .finished)),
-    ]
-    return zip(first..., events).map { index, event in
-      let envelope = Envelope(
-        time: state.lastTime, command: .generate(), fingerprint: 0,
-        actor: "\(LocalClient.user)@\(node)", reason: "given to muster restore",
-        event: .setup(event))
-      return Entry(index: index, term: term, kind: .normal, payload: envelope.encoded())
-    }
-  }
-
   /// Puts the files in their places. This comes last: an agent that finds the old CA and no node
   /// would begin an empty cluster that all old clients trust.
   func install(in directory: DataDirectory) throws(Failure) {
@@ -123,5 +104,36 @@ extension ClusterSeeder {
     }
     try await ChangeRunner(file).run(change, settings)
     return file
+  }
+}
+
+extension ClusterSeeder {
+  /// Returns a finished rollout that makes a restore's changes, or unsets what an export has left
+  /// out. It is in the log before the agent starts, so nothing ever runs with the old values.
+  static func firstEntries(
+    of restored: RestoredContent?, after state: Cluster, term: UInt64, on node: String
+  ) -> [Entry] {
+    let wanted = restored?.settings ?? state.setup.omittedSettings.map { Setting($0, nil) }
+    let changes = wanted.filter { state.setup[$0.key] != $0.value }
+    guard !changes.isEmpty, state.setup.since != nil else { return [] }
+    let first = state.lastIndex + 1
+    let events: [SetupEvent] = [
+      .rolloutBegun(RolloutPlan(changing: changes)),
+      .rolloutAdvanced(RolloutPosition(after: first, stage: .finished)),
+    ]
+    let reason = restored == nil ? "left out of the export" : "given to muster restore"
+    return zip(first..., events).map { index, event in
+      let envelope = Envelope(
+        time: state.lastTime, command: .generate(), fingerprint: 0,
+        actor: "\(LocalClient.user)@\(node)", reason: reason, event: .setup(event))
+      return Entry(index: index, term: term, kind: .normal, payload: envelope.encoded())
+    }
+  }
+}
+
+extension KubernetesSetup {
+  /// The keys of the settings whose values an export has left out.
+  var omittedSettings: [String] {
+    settings.filter { $0.value.value == Envelope.redactedText }.keys.sorted()
   }
 }

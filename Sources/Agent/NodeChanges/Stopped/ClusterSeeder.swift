@@ -179,7 +179,7 @@ package struct ClusterSeeder {
   }
 
   private static func requireComplete(_ history: EventHistory) throws {
-    if let redaction = history.source.redaction {
+    if let redaction = history.source.redaction, redaction != Redaction.secretsSummary {
       throw Failure(
         "cannot begin a cluster with \(history.source.name): \(redaction) were taken out of it, so "
           + "its history is incomplete. Use an export without --redact")
@@ -213,6 +213,7 @@ package struct ClusterSeeder {
     var members: [Member] = []
     var hadDatastore = false
     var settingFiles: Set<Basics.Digest> = []
+    var omitted: [String] = []
     report("write the log of cluster \(cluster)")
     try history.restore(
       to: directory.newLog,
@@ -228,6 +229,7 @@ package struct ClusterSeeder {
         members = state.nodes.filter { $0.isActive && !$0.record.hasNoNodeKey }
         hadDatastore = state.datastore != nil
         settingFiles = state.setup.files
+        omitted = state.setup.omittedSettings
         try inherit(state.oldestAPIServerRelease)
         var imported = ClusterImported(
           cluster: cluster, first: InitialNodeFiles.firstNode(node, key: key, settings),
@@ -243,10 +245,13 @@ package struct ClusterSeeder {
           index: history.head + 1, term: term + 1, kind: .change,
           change: ConfigurationChange(of: event, in: state), payload: envelope.encoded())
       },
-      followedBy: { restored?.entries(after: $0, term: $1, on: settings.name) ?? [] },
+      followedBy: { Self.firstEntries(of: restored, after: $0, term: $1, on: settings.name) },
       progress: { index in
         if index.isMultiple(of: 100_000) { report("written: \(index) of \(history.head) events") }
       })
+    for key in omitted {
+      report("warning: an export has no secrets, so set this again: muster set \(key)=VALUE")
+    }
     if hadDatastore {
       let datastore = try restored?.datastore ?? firstDatastore(besides: reader.log, report)
       try InitialNodeFiles.create(datastore, directory, for: node, founding: history.head + 1)
