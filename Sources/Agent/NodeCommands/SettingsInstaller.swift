@@ -4,6 +4,7 @@ import Components
 import Distribution
 import KubernetesClient
 import Lifecycle
+import Logging
 package import Membership
 import NodeFiles
 import NodeKit
@@ -103,6 +104,33 @@ package struct SettingsInstaller: NodeOperation {
   package func store(_ bytes: [UInt8]) throws -> String {
     _ = try agent.controlPlane("change settings")
     return try files.store(bytes)
+  }
+
+  /// Has each server that answers delete the files of a refused change.
+  package func discardEverywhere(_ digests: [String]) async throws {
+    try await discard(digests)
+    for server in agent.otherServers {
+      do {
+        _ = try await agent.client.call(
+          API.discardOwnSettingFiles(digests), at: server.preferring(settings.peers),
+          timeout: .seconds(2))
+      } catch {
+        logger.info("a server may keep the files of a refused change: \(error)")
+      }
+    }
+  }
+
+  /// Deletes the files of a refused change, unless a setting names them. One that was here long
+  /// before may be an earlier key, and stays too.
+  package func discard(_ digests: [String]) async throws {
+    let needed = try await confirmed(to: "delete the files of a refused change").cluster.setup.files
+    for digest in digests.compactMap({ Digest($0) }) where !needed.contains(digest) {
+      let path = files.path(digest)
+      guard let stored = FileStatus(path)?.modified, stored + .seconds(3600) > .now else {
+        continue
+      }
+      try directory.remove(path)
+    }
   }
 
   // MARK: The first settings

@@ -145,6 +145,11 @@ package enum API {
 
   package static let rollOut = Route<RolloutRequest, ProgressLine>(.POST, "/v1/rollout", .local)
   package static let storeSettingFile = Route<[UInt8], String>(.POST, "/v1/settings/files", .local)
+  /// Has all servers delete the files of a refused change, which are named by their digests.
+  package static let discardSettingFiles = Route<[String], Nothing>(
+    .POST, "/v1/settings/discard", .local)
+  package static let discardOwnSettingFiles = Route<[String], Nothing>(
+    .POST, "/v1/settings/discard-own", .controlPlane, on: .cluster)
   package static let drain = Route<MaintenanceRequest, ProgressLine>(
     .POST, "/v1/nodes/drain", .local)
   package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)

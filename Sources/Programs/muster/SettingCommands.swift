@@ -134,15 +134,28 @@ struct SettingOptions: ParsableArguments {
       }
       earlier = try await BackupSettings.setup(of: agent)
     }
-    for bytes in checked.compactMap(\.file) where !rollout.dryRun {
-      _ = try await agent.client.call(API.storeSettingFile(bytes))
-    }
+    let files = rollout.dryRun ? [] : checked.compactMap(\.file)
+    let store = SettingFiles(agent.directory, as: .controlPlane)
+    let new = files.map(SettingFiles.digest).filter { store.read($0) == nil }
+    for bytes in files { _ = try await agent.client.call(API.storeSettingFile(bytes)) }
     do {
       try await rollout.begin(RolloutPlan(changing: checked.map(\.change)), agent)
     } catch  where [.usage, .refused].contains(error.exitStatus) {
+      await discard(new, agent)
       throw GivenSetting.locating(error, among: given)
     }
     if let earlier { try await BackupSettings.takeFirstBackup(since: earlier, agent) }
+  }
+
+  /// The files of a refused change may have passwords, and would go into every backup.
+  private func discard(_ files: [Digest], _ agent: LocalAgent) async {
+    guard !files.isEmpty else { return }
+    do {
+      let route = API.discardSettingFiles(files.map(\.description))
+      _ = try await agent.client.call(route, timeout: .seconds(30))
+    } catch {
+      Terminal.note("warning: the servers keep the files of this command: \(error)")
+    }
   }
 }
 

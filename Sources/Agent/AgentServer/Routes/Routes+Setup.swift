@@ -26,6 +26,10 @@ extension Routes {
         let body = try await call.request.body.collect(upTo: SettingKey.fileLimit)
         return try SettingsInstaller(agent).store(Array(buffer: body))
       },
+      perform(API.discardSettingFiles) {
+        try await SettingsInstaller(agent).discardEverywhere($0.body)
+      },
+      perform(API.discardOwnSettingFiles) { try await SettingsInstaller(agent).discard($0.body) },
       answer(API.checkRollout) {
         try await RolloutStepRunner(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
       },
