@@ -117,8 +117,8 @@ class Cluster:
         self.save_credentials()
 
     def save_credentials(self) -> None:
-        """Gives the probes the administrator's certificate."""
-        kubeconfig = self.machines[0].shell("muster config")
+        """Gives the probes the server's own certificate, which no revocation or restore ends."""
+        kubeconfig = self.machines[0].shell("cat /var/lib/muster/kubeconfig")
 
         def part(key: str) -> str:
             return base64.b64decode(re.findall(rf"{key}-data: (\S+)", kubeconfig)[0]).decode().strip() + "\n"

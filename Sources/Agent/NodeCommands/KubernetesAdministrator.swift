@@ -123,6 +123,34 @@ package struct KubernetesAdministrator: NodeOperation {
       warnings: writable.compactMap { $0.podSecurityWarning(in: cluster.setup) })
   }
 
+  /// Returns the user of `muster config`, whom it records or extends if necessary; nil if muster
+  /// runs no Kubernetes. Throws unless the user has rights.
+  package func configUser(actor: String) async throws -> ConfigUser? {
+    let cluster = try await SettingsInstaller(agent).confirmed(to: "record a user").cluster
+    guard cluster.nodes.contains(where: { $0.runs(.apiserver) }) else { return nil }
+    let old = cluster.setup.users[ConfigUser.name]?.value
+    if let old, old.role != .admin || !old.namespaces.isEmpty {
+      throw Failure("the user \(old.name) is no administrator of the cluster", .refused)
+    }
+    var user = KubernetesUser(
+      id: old?.id ?? Random.number(), name: ConfigUser.name, role: .admin,
+      expires: Timestamp(seconds: Timestamp.now.seconds) + ConfigUser.lifetime)
+    if let old, old.expires + .seconds(86_400) > user.expires {
+      // A script may call the command often, and must not fill the log.
+      user.expires = min(user.expires, old.expires)
+    } else {
+      try await SettingsInstaller(agent).append(.userAdded(user), actor: actor)
+    }
+    // A webhook that is down may refuse the binding. Without an API server, it comes later.
+    if await !anticipate(.create, of: user),
+      let bindings = try? await agent.kubernetes.objectList(ClusterRoleBinding.allManaged),
+      user.bindings.contains(where: { bindings[$0.fullName] == nil })
+    {
+      throw Failure("Kubernetes refuses the binding of the user \(user.name)")
+    }
+    return ConfigUser(commonName: user.commonName, expires: user.expires.seconds)
+  }
+
   /// Turns Pod Security on before a user can write. `TeamController` keeps it on.
   private func confine(_ namespaces: [Namespace], in setup: KubernetesSetup) async throws {
     guard !namespaces.contains(where: { $0.fullName == Namespace.system }) else {

@@ -132,10 +132,14 @@ extension KubernetesCA {
   /// - Parameters:
   ///   - commonName: the user's name, e.g. `system:node:n1`.
   ///   - organizations: the user's groups, e.g. `system:masters`.
+  ///   - end: when it expires. It ends with the CA at the latest.
   package func issueClient(
-    commonName: String, organizations: [String]
+    commonName: String, organizations: [String], until end: Timestamp? = nil
   ) throws -> IssuedCertificate {
-    try issue(commonName, organizations: organizations, usage: .clientAuth, names: [])
+    let date = end.map { max($0.certificateDate, certificate.notValidBefore) }
+    return try issue(
+      commonName, organizations: organizations, usage: .clientAuth, names: [],
+      until: date.map { min($0, certificate.notValidAfter) })
   }
 
   /// Returns whether this CA signed the certificate, it has not expired, and the key is its

@@ -154,6 +154,8 @@ package enum API {
     .POST, "/v1/nodes/drain", .local)
   package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)
   package static let addUser = Route<UserRequest, NewUser>(.POST, "/v1/users/team", .local)
+  /// The user of `muster config`; nil if muster runs no Kubernetes, and so has no users.
+  package static let configUser = Route<Nothing, ConfigUser?>(.POST, "/v1/users/config", .local)
   package static let revokeUser = Route<Nothing, String>(.POST, "/v1/users/revoke", .local)
   package static let nodeSettings = Get<NodeSettings>(.GET, "/v1/settings", .member, on: .cluster)
   package static let settingFile = Get<[UInt8]>(

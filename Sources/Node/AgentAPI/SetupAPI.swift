@@ -127,6 +127,24 @@ package struct NewUser: Codable, Sendable {
   }
 }
 
+/// The administrator whom `muster config` prints.
+package struct ConfigUser: Codable, Sendable {
+  /// The name for `muster user revoke`.
+  package static let name: String = "muster-config"
+  /// How long a kubeconfig lasts.
+  package static let lifetime: Duration = .seconds(365 * 86_400)
+
+  /// The name for the certificate.
+  package var commonName: String
+  /// When the certificate has to end, in seconds since 1970.
+  package var expires: Int64
+
+  package init(commonName: String, expires: Int64) {
+    self.commonName = commonName
+    self.expires = expires
+  }
+}
+
 /// What `muster kubernetes flags -o json` prints.
 package struct FlagList: Codable, Sendable {
   package struct Row: Codable, Sendable {

@@ -128,7 +128,7 @@ package struct KubernetesFiles: Sendable {
       try clientOfKubeconfig(ca)
       ?? {
         let issued = try ca.issueClient(
-          commonName: "muster-admin", organizations: ["system:masters"])
+          commonName: Self.administrator, organizations: [Self.masters])
         return (issued.certificatePEM, issued.privateKeyPEM)
       }()
     try writeKubeconfig(
@@ -139,6 +139,25 @@ package struct KubernetesFiles: Sendable {
       ])
   }
 
+  /// Returns the text of this server's kubeconfig with a new key, and a certificate that ends.
+  /// - Parameter user: nil for an administrator who needs no binding, and cannot be revoked.
+  package func reissued(_ kubeconfig: String, for user: String?, until end: Timestamp) throws
+    -> String
+  {
+    let issued = try ca().issueClient(
+      commonName: user ?? Self.administrator, organizations: user == nil ? [Self.masters] : [],
+      until: end)
+    let fields = [
+      Self.certificateField: issued.certificatePEM, Self.keyField: issued.privateKeyPEM,
+    ]
+    return kubeconfig.split(separator: "\n", omittingEmptySubsequences: false).map { line in
+      let field = fields.first { line.contains($0.key) }
+      return field.map { "    \($0.key)\(Self.base64($0.value))" } ?? String(line)
+    }.joined(separator: "\n")
+  }
+
+  private static let administrator = "muster-admin"
+  private static let masters = "system:masters"
   private static let certificateField = "client-certificate-data: "
   private static let keyField = "client-key-data: "
 

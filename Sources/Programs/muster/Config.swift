@@ -1,17 +1,21 @@
 import AgentAPI
 import ArgumentParser
+import Basics
 import NodeFiles
 import Platform
 
 struct Config: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "config",
-    abstract: "Print this node's kubeconfig.",
+    abstract: "Print an administrator's kubeconfig.",
     usage: "muster config [--data-dir <dir>]",
     discussion: """
-      On a control-plane node it holds the administrator's certificate and key and can be used \
-      anywhere: keep it secret. On a worker it uses the worker's proxy and the node's own key, so \
-      it works only on that machine.
+      It has a key, and works anywhere for a year: keep it secret. muster user revoke \
+      muster-config ends all that this command has printed. While the cluster cannot confirm that \
+      user, as without a quorum, the kubeconfig lasts a day and cannot be revoked.
+
+      On a worker it uses the worker's proxy and the node's own key, so it works only on that \
+      machine.
 
       Examples:
 
@@ -28,9 +32,29 @@ struct Config: AsyncParsableCommand {
     }
     // A worker has no such list, and the file serves without an agent.
     let list = try? await agent.client.call(API.apiServers, timeout: .seconds(2))
-    let text = String(decoding: bytes, as: UTF8.self)
     try Terminal.makeOutputPrivate()
+    var text = String(decoding: bytes, as: UTF8.self)
+    let files = KubernetesFiles(directory)
+    if try files.caPEM()?.key != nil {
+      let (user, end) = await administrator()
+      text = try files.reissued(text, for: user, until: end)
+    }
     Terminal.out(KubernetesFiles.kubeconfig(text, shared: list?.shared, nodes: list?.nodes ?? [:]))
+  }
+
+  /// Returns whose certificate to print, as `KubernetesFiles.reissued` takes it.
+  private func administrator() async -> (user: String?, end: Timestamp) {
+    do {
+      let user = try await agent.client.call(API.configUser, timeout: .seconds(30))
+      guard let user else { return (nil, .now + ConfigUser.lifetime) }
+      return (user.commonName, Timestamp(seconds: user.expires))
+    } catch {
+      // The owner of a broken cluster needs a way in.
+      Terminal.note(
+        "warning: this kubeconfig lasts only a day, and cannot be revoked: \(error)\n"
+          + "Once the cluster is well, get one for a year: muster config\(agent.directory.option)")
+      return (nil, .now + .seconds(86_400))
+    }
   }
 
   /// Returns the error for a missing kubeconfig.

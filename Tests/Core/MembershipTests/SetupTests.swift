@@ -293,6 +293,10 @@ private struct SetupDice {
     }
     try add(1)
     #expect(throws: Refusal.self) { try add(2) }
+    // Only the same user can be extended.
+    harness.now = harness.now + .seconds(10)
+    #expect(throws: Refusal.self) { try add(2) }
+    try add(1)
     harness.now = harness.now + .seconds(60)
     try add(3)
     try harness.submit(.setUp(.userRevoked(name: "ci")))

@@ -43,6 +43,9 @@ extension Routes {
       answer(API.addUser) {
         try await KubernetesAdministrator(agent).add($0.body, actor: $0.actor)
       },
+      answer(API.configUser) {
+        try await KubernetesAdministrator(agent).configUser(actor: $0.actor)
+      },
       answer(API.revokeUser) {
         try await KubernetesAdministrator(agent).revoke(
           user: $0.query[.name] ?? "", actor: $0.actor, reason: $0.query[.reason] ?? "")

@@ -170,7 +170,7 @@ extension KubernetesSetup {
       user.name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "._@-".contains($0)) })
     else { throw .policyInvalid("a user's name has 1 to 100 letters, digits and . _ @ -") }
     guard user.expires > now else { throw .policyInvalid("the user's time has passed already") }
-    if let old = users[user.name]?.value, old.expires > now {
+    if let old = users[user.name]?.value, old.expires > now, !user.extends(old) {
       throw .setupRefused(
         "\(user.name) has a kubeconfig until \(old.expires.rfc3339). Choose another name, or end "
           + "that one: muster user revoke \(user.name)")

@@ -119,6 +119,13 @@ package struct KubernetesUser: Hashable, Sendable {
     self.role = role
     self.expires = expires
   }
+
+  /// Returns whether this is the same user with a later end.
+  func extends(_ old: KubernetesUser) -> Bool {
+    var same = old
+    same.expires = expires
+    return self == same && expires > old.expires
+  }
 }
 
 /// An event that changes the `KubernetesSetup`.
