@@ -152,6 +152,9 @@ extension NodeChange {
         .remove(directory.workerState), .remove(directory.joinIntent),
         .remove(directory.kubeconfig), .remove(directory.provider),
         .removeCA, .removeTree(directory.received),
+      ]
+      if intent.dropsBackupKeys == true { steps += [.removeBackupKeys] }
+      steps += [
         .removeIdentity(directory.newIdentity), .formCluster(identity: directory.newIdentity),
         .commitIdentity, .removeIdentity(directory.identity),
       ]

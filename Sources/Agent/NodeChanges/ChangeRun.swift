@@ -84,6 +84,7 @@ struct ChangeRun {
       try ProxyArguments.writeDefaults(directory)
     case .usePrograms(let path): try directory.usePrograms(path)
     case .removeCA: try KubernetesFiles(directory).remove()
+    case .removeBackupKeys: try BackupKeyFiles(directory).remove()
     case .replaceCA(let new, let archivesRetired):
       if archivesRetired { try archiveCAs(except: new) }
       try KubernetesFiles(directory).replace(by: new)

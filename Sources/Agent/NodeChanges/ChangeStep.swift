@@ -49,6 +49,7 @@ enum ChangeStep {
   /// Has the node run from a directory in `programs/`.
   case usePrograms(String)
   case removeCA
+  case removeBackupKeys
   case replaceCA(KubernetesCA, archivesRetired: Bool)
   /// Tells `hooks.json` of the change before it happens, so that no crash loses its hooks.
   case recordForHooks(HookRecord)

@@ -89,13 +89,15 @@ package struct LeaveIntent: Intent {
   package var limit: CommandDeadline?
   /// Whether this node may have the last copy of the Kubernetes CA's key.
   package var keepsCA: Bool?
+  /// Whether the old cluster has this node's keys of backups, so that they are deleted here.
+  package var dropsBackupKeys: Bool?
   /// The change that archives the log; nil for a leave.
   package var change: LogChange?
   /// The last revision of the old datastore, noted before that is archived.
   package var revision: UInt64?
 
   private enum CodingKeys: String, CodingKey {
-    case command, cluster, departed, index, actor, limit, change, revision
+    case command, cluster, departed, index, actor, limit, change, revision, dropsBackupKeys
     case keepsCA = "keepsAuthority"
   }
 

@@ -65,6 +65,12 @@ package struct TakeoverOperation: NodeOperation {
     return lacks
   }
 
+  /// Stores a key of backups that a member is going to delete.
+  package func keep(backupKey: [UInt8], of member: String) throws {
+    _ = try agent.controlPlane("keep a key of backups")
+    try BackupKeyFiles(directory).keep(backupKey, of: member)
+  }
+
   /// Returns the digests of the whole files of settings that this node has.
   package func settingFiles() async throws -> [String] {
     try await LocalMachine.names(in: directory.settingFiles).filter {

@@ -190,7 +190,10 @@ package struct Services: Sendable {
         try agent.settings.writeKubeconfig(as: .worker)
         await reloadComponents()
       })
-    return loops([ca], for: .worker) + [
+    let keys = BackupKeyRemover(directory: agent.directory) {
+      _ = try await worker.ask(API.keepBackupKey($0))
+    }
+    return loops([ca, keys], for: .worker) + [
       EndpointReporter(
         announcements: agent.announcements, after: agent.announcements.version,
         report: { await worker.report(agent.settings) },

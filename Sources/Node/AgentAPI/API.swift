@@ -103,6 +103,9 @@ package enum API {
   /// The digests of all files that settings have named.
   package static let settingFiles = Get<[String]>(
     .GET, "/v1/handover/files", .controlPlane, on: .cluster)
+  /// Stores a key of backups that the caller is going to delete.
+  package static let keepBackupKey = Route<[UInt8], Nothing>(
+    .POST, "/v1/handover/backup-key", .member, on: .cluster)
   package static let membershipState = Get<SelfAnswer>(.GET, "/v1/self", .anyKey)
   package static let membership = Get<JoinAnswer>(.GET, "/v1/membership", .anyKey)
   package static let succession = Route<SuccessionNotice, SuccessionAnswer>(

@@ -21,7 +21,7 @@ extension Program {
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
       "certificate", "skew", "alerts", "ca",
       "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
-      "tool", "comeback", "grants", "withdrawPods", "depart",
+      "tool", "comeback", "grants", "withdrawPods", "depart", "keepBackupKey",
     ])
 
     /// Prints each route that is not refused.

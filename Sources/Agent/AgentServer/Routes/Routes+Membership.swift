@@ -2,11 +2,14 @@
 
 import AgentAPI
 import Basics
+import Hummingbird
 import Lifecycle
 import Logging
 import Membership
 import MicroK8s
+import NIOCore
 import NodeCommands
+import NodeFiles
 import NodeRuntime
 import Platform
 import Projections
@@ -44,6 +47,10 @@ extension Routes {
       perform(API.serverNotice) { call in
         guard case .worker(let worker) = agent.mode else { throw APIError.forbidden }
         try worker.follow(try await call.body, from: call.key)
+      },
+      perform(API.keepBackupKey) { call in
+        let body = try await call.request.body.collect(upTo: BackupKeyFiles.sizeLimit)
+        try TakeoverOperation(agent).keep(backupKey: Array(buffer: body), of: call.member.name)
       },
       answer(API.takeOver) { call in
         try await TakeoverOperation(agent).takeOver(

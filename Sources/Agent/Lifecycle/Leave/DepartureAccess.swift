@@ -41,6 +41,8 @@ package protocol LeaveAccess: DepartureAccess {
 
   /// Has this worker fetch the programs of a server, and returns those that are still missing.
   func completePrograms() async throws -> [String]
+  /// Has a server store this node's keys of backups. Throws unless the cluster then has them all.
+  func handOverBackupKeys() async throws
   /// Throws if a client on this machine knows no other datastore than this node's.
   func requireNoDatastoreClients(to change: String) async throws
   /// Takes this node's pods out of their Services if the cluster answers, and reports the outcome.

@@ -93,6 +93,12 @@ enum LeaveMessages {
     return ProgressLine(output: "This node is a new, empty cluster." + old + kept + settings)
   }
 
+  static func keepsBackupKeys(because error: any Error) -> ProgressLine {
+    ProgressLine(
+      progress: "warning: \(error). This node keeps its keys of backups, which may be the only "
+        + "copies. Move them off this machine")
+  }
+
   static func hasLeft(_ notes: [String]) -> ProgressLine {
     let result = "This node has left the cluster and is a cluster of its own again."
     return ProgressLine(output: ([result] + notes).joined(separator: "\n"))

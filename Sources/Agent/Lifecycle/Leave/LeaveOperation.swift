@@ -56,9 +56,14 @@ package struct LeaveOperation: Sendable {
       if !isControlPlane {
         try await fetchOwnControlPlane(timeout: Duration(requested: leave.timeoutSeconds / 2))
       }
+      intent.dropsBackupKeys = await handOverBackupKeys()
       try await askLeader(&intent, actor: actor, timeout: Duration(requested: leave.timeoutSeconds))
     case .finish(let wasLostInRecovery):
-      if wasLostInRecovery { intent.keepsCA = isControlPlane }
+      if wasLostInRecovery {
+        intent.keepsCA = isControlPlane
+      } else if intent.dropsBackupKeys != true {
+        intent.dropsBackupKeys = await handOverBackupKeys()
+      }
     case .walkAway:
       report(LeaveMessages.withoutConsent(node.name))
       intent.keepsCA = isControlPlane
@@ -201,6 +206,17 @@ package struct LeaveOperation: Sendable {
       }
       if outcome.isDecided || time.hasEnded || Task.isCancelled { return outcome }
       try await node.pause(.milliseconds(500))
+    }
+  }
+
+  /// Returns whether the cluster has all keys of backups that this node has.
+  private func handOverBackupKeys() async -> Bool {
+    do {
+      try await node.handOverBackupKeys()
+      return true
+    } catch {
+      report(LeaveMessages.keepsBackupKeys(because: error))
+      return false
     }
   }
 

@@ -12,6 +12,7 @@ import NodeChanges
 import NodeControllers
 import NodeFiles
 import NodeKit
+import NodeOptions
 import NodeRuntime
 import PlainText
 import Platform
@@ -92,6 +93,27 @@ extension ActingAgent: LeaveAccess {
 
   func completePrograms() async throws -> [String] {
     try await ProgramDistributor(access).complete()
+  }
+
+  func handOverBackupKeys() async throws {
+    for (path, key) in try BackupKeyFiles(directory).keys() {
+      var isStored = false
+      for server in agent.otherServers where !isStored {
+        do {
+          _ = try await access.call(API.keepBackupKey(key), at: server, timeout: .seconds(2))
+          isStored = true
+        } catch {
+          logger.info("a server did not take \(path): \(error)")
+        }
+      }
+      // No server answers a removed node, but each has the key that the setting names.
+      guard try isStored || isClusterKey(key) else { throw Failure("no server took \(path)") }
+    }
+  }
+
+  private func isClusterKey(_ key: [UInt8]) throws -> Bool {
+    try file.role == .controlPlane
+      && directory.recordedState().setup[\.backupKey] == SettingFiles.digest(of: key)
   }
 
   func requireNoDatastoreClients(to change: String) async throws {

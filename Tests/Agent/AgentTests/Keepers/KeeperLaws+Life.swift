@@ -19,7 +19,7 @@ import Testing
 extension KeeperLaws {
   static let ofLife: [KeeperLaws] = [
     followers, newAddress, scheduledBackups, unreadLedger, watches, missingPrograms, formerWorker,
-    workerCA, upgrade, secretsKey, olderDefaults, olderPins,
+    workerCA, workerKey, upgrade, secretsKey, olderDefaults, olderPins,
   ]
 
   private static let followers = KeeperLaws(description: "a node's life") { node in
@@ -163,6 +163,11 @@ extension KeeperLaws {
         return old.pem + "\n" + new.pem
       }, directory: node.directory, changed: { try node.machine.work("announce") })
     return [follower]
+  }
+
+  private static let workerKey = KeeperLaws(description: "a worker's key of backups") { node in
+    try node.directory.write([1], to: node.directory.backupKey)
+    return [BackupKeyRemover(directory: node.directory) { _ in try node.machine.work("key") }]
   }
 
   private static let upgrade = KeeperLaws(description: "an upgrade", rounds: 6) { node in

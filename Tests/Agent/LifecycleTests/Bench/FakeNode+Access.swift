@@ -89,6 +89,8 @@ extension FakeNode: LeaveAccess {
   var hasRemovedPods: Bool { true }
   var hasVolumes: Bool { false }
 
+  func handOverBackupKeys() async throws {}
+
   func drain(_ name: String, within limit: Duration, ignoresBudgets: Bool) async -> DepartureDrain?
   {
     guard let address = log.cluster.node(named: name)?.record.endpoints.cluster,
