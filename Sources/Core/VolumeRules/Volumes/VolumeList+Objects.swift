@@ -35,7 +35,7 @@ extension VolumeList {
       volumes[place].backup?.caveat = "a restore could not read its backups"
     }
     for row in volumes where row.state != .released && cluster.setup[\.backupTarget] != nil {
-      if let reason = row.whyUnsaved(in: cluster.setup) {
+      if let reason = row.whyUnsaved(in: cluster) {
         notSaved.append(Unsaved(row.claim, because: reason))
       }
     }
@@ -104,12 +104,15 @@ extension VolumeList.Row {
     sharesDisk = saved.sharesDisk
   }
 
-  fileprivate func whyUnsaved(in setup: KubernetesSetup) -> String? {
+  fileprivate func whyUnsaved(in cluster: Cluster) -> String? {
+    let setup = cluster.setup
     if isOptedOut { return "its claim says muster/backup: off" }
     if !setup.takesBackups { return "this cluster is a rehearsal" }
     if state != .ready { return "it is \(state.rawValue)" }
     guard let last = setup.lastRound?.unfinished(volume, on: node) else {
-      return backup == nil ? "it gets its first backup in the next round" : nil
+      guard backup == nil else { return nil }
+      let isDown = Member.named(node, in: cluster).map(setup.isDown) == true
+      return isDown ? "its node is down" : "it gets its first backup in the next round"
     }
     // Only its dump or its thinning has failed.
     if setup.savedRound(of: volume) == last.round { return nil }
