@@ -83,7 +83,11 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
     change.node = node
     let plans = try await planner.plans(for: change, planner.check(restore.claims, in: cluster))
     let backups = plans.compactMap(\.backup)
-    if let objection = restore.objection(to: backups) { throw Failure(objection, .refused) }
+    if let objection = restore.objection(
+      to: backups, besides: plans.flatMap(\.damaged), in: cluster)
+    {
+      throw Failure(objection, .refused)
+    }
     let reason = restore.reason(for: backups, in: cluster)
     for var transfer in plans.map(\.transfer) {
       transfer.outage = restore.outage

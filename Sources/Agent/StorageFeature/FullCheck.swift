@@ -26,7 +26,7 @@ struct FullCheck: FeatureOperation {
     // The log of a restored cluster lacks the volumes that were first saved in the last round.
     let names = Set(rows.map(\.volume)).union(state.saved.keys).union(state.deleted.keys)
     var problems: [String] = []
-    for row in rows where Self.getsBackups(row.volume, among: rows) {
+    for row in rows where getsBackups(row.volume, among: rows) {
       if let problem = await doubtCopy(of: row) { problems.append(problem) }
     }
     for name in names.sorted() {
@@ -41,7 +41,7 @@ struct FullCheck: FeatureOperation {
     guard !setup.newFailedReads.isEmpty else { return [] }
     let rows = try await rows()
     var problems: [String] = []
-    for name in setup.newFailedReads where !Self.getsBackups(name, among: rows) {
+    for name in setup.newFailedReads where !getsBackups(name, among: rows) {
       let problem = try await check(name, among: rows) { logger.notice("\($0.progress ?? "")") }
       if let problem { problems.append(problem) }
     }
@@ -66,9 +66,12 @@ struct FullCheck: FeatureOperation {
     cluster.runsKubernetes ? try await VolumeQueries(agent).current(in: cluster).volumes : []
   }
 
-  private static func getsBackups(_ name: String, among rows: [VolumeList.Row]) -> Bool {
-    name == SavedData.cluster
-      || rows.contains { $0.volume == name && $0.state == .ready && !$0.isOptedOut }
+  private func getsBackups(_ name: String, among rows: [VolumeList.Row]) -> Bool {
+    guard let row = rows.first(where: { $0.volume == name }) else {
+      return name == SavedData.cluster
+    }
+    let isUp = Member.named(row.node, in: cluster).map { !setup.isDown($0) } ?? false
+    return row.state == .ready && !row.isOptedOut && isUp
   }
 
   private func check(_ name: String, among rows: [VolumeList.Row], _ report: ProgressHandler)
@@ -82,7 +85,7 @@ struct FullCheck: FeatureOperation {
       let mustExist = setup.newestBackup(of: name) != nil
       if !mustExist, try await !repository.exists() { return nil }
       report(ProgressLine(progress: "read all backups of \(title)"))
-      let now: Timestamp? = Self.getsBackups(name, among: rows) ? nil : .now
+      let now: Timestamp? = getsBackups(name, among: rows) ? nil : .now
       return try await repository.checkAll(markingAt: now).map {
         escapedForDisplay("\(title): \($0)")
       }

@@ -110,6 +110,11 @@ struct RestoreChoice {
     return (words + ["--snapshot \(backup.shortID)"]).joined(separator: " ")
   }
 
+  /// Returns the backups of a claim that are newer than the chosen one, and lack data.
+  func damaged(for claim: String) -> [StoredBackup] {
+    (candidates[claim] ?? []).prefix { $0 != chosen[claim] }.filter { $0.damaged != nil }
+  }
+
   /// Returns the newest shape that the backups of a claim have, up to the chosen one.
   func shape(for claim: String) -> ClaimShape? {
     let older = candidates[claim]?.drop { $0 != chosen[claim] }

@@ -22,6 +22,8 @@ struct TransferPlanner: FeatureOperation {
     var inodes: Int64?
     /// What a restore takes.
     var backup: StoredBackup?
+    /// The newer backups that it passes over, since they lack data.
+    var damaged: [StoredBackup] = []
     /// Whether it puts a folder into the trash of the node that gets it.
     var replacesFolder = false
     /// What it does, for the operator.
@@ -251,6 +253,7 @@ struct TransferPlanner: FeatureOperation {
     return zip(targets, backups).map { way, backup in
       let (volume, target) = way
       var plan = plan(for: volume, on: target, from: backup, check)
+      plan.damaged = choice.damaged(for: volume.claim)
       var lines = choice.remarks(for: volume.claim)
       if let survivors, needy.contains(where: { $0.0 == volume }) {
         lines += survivors.remarks(beside: backup)

@@ -135,6 +135,22 @@ extension ControllerBench {
     try await bench.wait(for: "the next round") { events.count == 6 }
   }
 
+  @Test("is tried again after that interval if its backup has failed")
+  func failed() async throws {
+    let group = ["a", "b"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
+    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2)))] =
+      .success(.jobEnded(VolumeJobResult(problem: "the target is away")))
+    bench.pass(61)
+    try await bench.waitForAlert(with: "the target is away")
+    bench.pass(40)
+    try await bench.settle()
+    #expect(events.count == 4)
+    bench.pass(21)
+    try await bench.wait(for: "the next round") { events.count == 6 }
+    try await bench.settle()
+    #expect(bench.alerts.isEmpty)
+  }
+
   @Test("is saved at once after a restore, as any claim is")
   func replaced() async throws {
     var placement = VolumePlacement(
@@ -254,6 +270,43 @@ extension ControllerBench {
       volume: "pvc-a", node: "n2", after: 8, formerNodes: [], problem: "root cancelled it")
     try bench.host.record(.volume(.placed(placement)))
     #expect(try restore().step == .hold(.init(reason: "its restore was cancelled")))
+  }
+
+  @Test("falls back to a recent backup once a check has found the newest one damaged, and says so")
+  func fallback() throws {
+    func backups(round: UInt64, age: Int) -> [StoredBackup] {
+      ["pvc-a", "pvc-b"].map { [time = bench.clock.wall - .seconds(age)] in
+        var backup = StoredBackup("\(round)", of: $0, by: "c", at: time)
+        backup.order = .init(incarnation: 0, round: round)
+        return backup
+      }
+    }
+    let newest = backups(round: 10, age: 0)
+    let (recent, old) = (backups(round: 8, age: 120), backups(round: 6, age: 301))
+    try fence()
+    let problem = "n3 did not get it (restic: in the backups of pvc-a: a file is gone)"
+    try bench.host.record(
+      .volume(
+        .placed(.init(volume: "pvc-a", node: "n2", after: 8, formerNodes: [], problem: problem))))
+    #expect(try restore().obstacle?.reason.hasSuffix("their check is due") == true)
+    var outcome = RoundOutcome(after: 13, time: bench.clock.wall)
+    outcome.saved = [SavedData(SavedData.cluster, at: outcome.time)]
+    try bench.host.record(.volume(.backupEnded(outcome)))
+    let (restore, cluster) = (try restore(), bench.host.cluster())
+    #expect(restore.step == .restore)
+    #expect(restore.objection(to: recent, besides: newest, in: cluster) == nil)
+    #expect(restore.objection(to: recent, in: cluster)?.contains("lacks") == true)
+    #expect(restore.objection(to: old, besides: newest, in: cluster)?.contains("older") == true)
+    #expect(restore.reason(for: recent, in: cluster).contains("an older one. Up to 121 seconds"))
+    #expect(!restore.reason(for: newest, in: cluster).contains("damaged"))
+  }
+
+  @Test("gets one advice that suffices if another claim of its pod turns its backups off")
+  func unsavedCompanion() throws {
+    try bench.annotate("b", "restore-after", nil)
+    try bench.annotate("b", "backup", "off")
+    let fix = try #require(try restore().obstacle?.fix)
+    #expect(fix.hasSuffix("pvc/b muster/backup- muster/restore-after=30s"))
   }
 
   @Test("is tried on each node in turn, with pauses that grow only after that")

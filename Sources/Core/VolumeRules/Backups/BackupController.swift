@@ -143,7 +143,7 @@ struct BackupController: Controller {
         continue
       }
       jobs[place].ask(&pass)
-      frequent.notePause(of: jobs[place])
+      frequent.noteEnd(of: jobs[place], dueBackups.schedule)
       if jobs[place].isRunning, let started = jobs[place].started {
         starts[node, default: []].append(started)
       }

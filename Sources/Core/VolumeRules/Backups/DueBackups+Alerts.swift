@@ -49,15 +49,15 @@ extension DueBackups {
       else { return nil }
       return "is overdue" + (backup.map { ": it has run since \($0.since.rfc3339)" } ?? "")
     } _: { names, titles, text in
-      let byPauses =
-        schedule.asked[names[0]] == nil
-        ? "" : "; if this recurs, the pods' pauses are too long, so raise muster/backup-every"
+      let isFrequent = schedule.asked[names[0]] != nil
+      let interval = isFrequent ? "muster/backup-every" : "backup.every"
+      let byPauses = "if this recurs, the pods' pauses are too long, so raise \(interval). Now: "
       return Alert(
         "backup-age", text: "the backup of \(titles) \(text)",
         fix: unfinished[names[0]] == nil
-          ? "muster backup" + byPauses
+          ? (isFrequent ? byPauses : "") + "muster backup"
           : "look for a dump command that hangs, or a huge sparse file; if the target is too slow, "
-            + "raise " + (schedule.asked[names[0]] == nil ? "backup.every" : "muster/backup-every"))
+            + "raise \(interval)")
     }
   }
 
@@ -67,13 +67,14 @@ extension DueBackups {
     return failedReads.sorted { $0.key < $1.key }.compactMap { name, failure in
       let isSaved = volumes[name] != nil
       guard isSaved || unchecked.contains(name) else { return nil }
-      let away = volumes[name].flatMap { setup.isDown($0.member) ? $0 : nil }
+      let isChecked = !canCheck(name) && !unchecked.contains(name)
       return Alert(
         "backup-loss", of: name,
         text: "a restore could not read the backups of \(isSaved ? title(of: name) : name): "
           + failure.value,
-        fix: away.map { "try again: muster volume restore \($0.claim.fullName)" }
-          ?? "wait while muster reads all of them, and repairs what it can")
+        fix: isChecked
+          ? "try again: muster volume restore \(title(of: name))"
+          : "wait while muster reads all of them, and repairs what it can")
     }
   }
 

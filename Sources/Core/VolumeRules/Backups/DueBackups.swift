@@ -60,6 +60,9 @@ struct DueBackups {
 
   func title(of name: String) -> String { volumes[name]?.claim.fullName ?? "the cluster" }
 
+  /// Returns whether a volume's own backup can check its repository. Otherwise the cluster's does.
+  func canCheck(_ name: String) -> Bool { volumes[name].map { !setup.isDown($0.member) } ?? false }
+
   /// Returns the whole seconds between a time and now, in either direction.
   /// The clocks of leaders differ a little, and one may have been set back by a lot.
   func age(of time: Timestamp) -> Duration { .seconds(abs((now - time).wholeSeconds)) }
@@ -103,7 +106,7 @@ struct DueBackups {
     let round = setup.savedRound(of: name)
     if round <= setup.lastForeignRound { return true }
     if name == SavedData.cluster {
-      let awaitsCheck = setup.newFailedReads.contains { volumes[$0] == nil }
+      let awaitsCheck = setup.newFailedReads.contains { !canCheck($0) }
       if awaitsCheck || setup.isClusterBackupBehind || hasVolumeMoved(after: round) { return true }
     }
     // It was slow, or on its way, when the others had their turn.
@@ -111,20 +114,22 @@ struct DueBackups {
       && age(of: setup.lastRound?.time ?? now) >= Self.retryPause
   }
 
-  /// The volumes whose own interval is over. One that has failed is tried again like any other.
+  /// The volumes whose own interval is over, and whose last backup has ended.
   var dueByOwnInterval: [String] {
     schedule.asked.keys.sorted().filter { name in
-      guard let volume = volumes[name], !setup.isDown(volume.member), unfinished[name] == nil
+      guard let volume = volumes[name], !setup.isDown(volume.member),
+        unfinished[name]?.isRunning != true
       else { return false }
       return schedule.savedTime(of: name).map { age(of: $0) >= schedule.interval(of: name) } ?? true
     }
   }
 
-  /// Returns the round in which some volumes were saved as of one moment; nil if they were not.
+  /// Returns the round in which some volumes were saved as of one moment; nil if they were not,
+  /// or if a later backup has failed.
   func commonRound(of names: [String]) -> UInt64? {
     let backups = names.compactMap(setup.newestBackup).filter { $0.kind == .consistent }
     guard backups.count == names.count, Set(backups.map(\.time)).count == 1,
-      !names.contains(where: setup.isReplacedSinceBackup)
+      !names.contains(where: { setup.isReplacedSinceBackup($0) || unfinished[$0] != nil })
     else { return nil }
     let round = setup.savedRound(of: names[0])
     return round > setup.lastForeignRound ? round : nil

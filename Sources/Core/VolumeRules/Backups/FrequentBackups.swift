@@ -21,8 +21,8 @@ struct FrequentBackups {
 
   /// By the first volume of each group. A question lasts for as long as its group is due.
   private var questions: [String: Question] = [:]
-  /// The earliest time for the next pause, by volumes.
-  private var nextPauses: [String: Instant] = [:]
+  /// The earliest time for the next backup, by volumes.
+  private var nextStarts: [String: Instant] = [:]
   /// The volumes that are due, and may have changed.
   private(set) var changed: Set<String> = []
 
@@ -36,9 +36,9 @@ struct FrequentBackups {
     let earlier = exchange(&questions, with: [:])
     changed = []
     for (member, names) in groups {
-      if let next = names.compactMap({ nextPauses[$0] }).max(), !pass.hasPassed(next) { continue }
+      let mayStart = names.compactMap { nextStarts[$0] }.allSatisfy { pass.hasPassed($0) }
       guard let round = dueBackups.commonRound(of: names), member.hasVolumeJobs else {
-        changed.formUnion(names)
+        if mayStart { changed.formUnion(names) }
         continue
       }
       // An answer does not count for ever, even if its note cannot be stored.
@@ -54,19 +54,23 @@ struct FrequentBackups {
         question.isUnchanged = reply.map { $0.failure == nil && $0.result == .isUnchanged(true) }
       }
       questions[names[0]] = question
-      if question.isUnchanged == false { changed.formUnion(names) }
+      if question.isUnchanged == false, mayStart { changed.formUnion(names) }
       for name in names where question.isUnchanged == true {
         notes.unchanged[name] = .init(round: round, until: question.askedTime)
       }
     }
     notes.unchanged = notes.unchanged.filter { schedule.asked[$0.key] != nil }
-    nextPauses = nextPauses.filter { schedule.asked[$0.key] != nil }
+    nextStarts = nextStarts.filter { schedule.asked[$0.key] != nil }
     notes.store(&pass)
   }
 
-  /// Notes for how long a job has paused its pods. The time that the target takes does not count.
-  mutating func notePause(of job: BackupJob) {
-    guard let pause = job.result?.pause, let started = job.started else { return }
-    for name in job.names { nextPauses[name] = started + pause * Self.pauseShare }
+  /// Notes when the next backup may begin after a job. The time that the target takes does not
+  /// count, and a job that has failed uses up one interval.
+  mutating func noteEnd(of job: BackupJob, _ schedule: VolumeSchedule) {
+    guard let result = job.result, let started = job.started else { return }
+    for name in job.names {
+      let interval = result.problem == nil ? .zero : schedule.interval(of: name)
+      nextStarts[name] = started + max(interval, result.pause * Self.pauseShare)
+    }
   }
 }

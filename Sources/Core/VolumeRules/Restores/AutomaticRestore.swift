@@ -56,6 +56,8 @@ package struct AutomaticRestore: Sendable {
   let targets: [String]
   /// The round of the backups that the log names.
   private let round: UInt64
+  /// The largest loss that the claims accept.
+  private let lossLimit: Duration
 
   package var claims: [String] { volumes.map(\.claim) }
 
@@ -67,6 +69,8 @@ package struct AutomaticRestore: Sendable {
     self.member = member
     self.outage = outage?.index
     round = volumes.map { setup.savedRound(of: $0.fullName) }.min() ?? 0
+    let intervals = volumes.map { facts.schedule.interval(of: $0.fullName) }
+    lossLimit = (intervals.min() ?? .zero) * Self.intervalLimit
     isUnderWay = volumes.contains { setup.volumes.transfers[$0.fullName] != nil }
     let offering = volumes.compactMap { setup.volumes.offeringNode(of: $0.fullName) }.first
     offeringNode = offering.map { facts.cluster.name(of: $0) }
@@ -110,6 +114,16 @@ package struct AutomaticRestore: Sendable {
         fix: "leave the failover to the database itself: muster kubectl "
           + asking.annotating("\(annotation.key)-"))
     }
+    if let unsaved = claims.first(where: \.isOptedOut) {
+      let changes =
+        "\(PersistentVolumeClaim.backupAnnotation)- \(annotation.key)=\(delay.wholeSeconds)s"
+      // With the annotation, that claim has an alert of its own.
+      throw Obstacle(
+        reason: "\(unsaved.fullName) turns its backups off",
+        fix: annotation.isSet(on: unsaved)
+          ? nil
+          : "give its pod an emptyDir instead, or: muster kubectl " + unsaved.annotating(changes))
+    }
     if let other = claims.first(where: { annotation.value(in: $0) == nil }) {
       throw Obstacle(
         reason: "its pod also has \(other.fullName), which lacks \(annotation.key)",
@@ -146,13 +160,14 @@ package struct AutomaticRestore: Sendable {
           reason: "the backups of \(volume.claim) are on its own disk",
           fix: "muster set backup.to=TARGET")
       }
-      guard setup.failedReads[name] == nil else {
-        throw Obstacle(reason: "a restore could not read the backups of \(volume.claim)")
+      guard !setup.newFailedReads.contains(name) else {
+        throw Obstacle(
+          reason: "a restore could not read the backups of \(volume.claim), and their check is due")
       }
       guard !setup.isReplacedSinceBackup(name), !volume.isLost else {
         throw Obstacle(reason: "\(volume.claim) was restored or lost after its newest backup")
       }
-      guard loss <= facts.schedule.interval(of: name) * Self.intervalLimit else {
+      guard loss <= lossLimit else {
         throw Obstacle(
           reason: "the backup of \(volume.claim) is older than \(Self.intervalLimit) intervals")
       }
@@ -205,15 +220,33 @@ package struct AutomaticRestore: Sendable {
   }
 
   /// Returns why the backups that the target has must not be restored unasked; nil if they may.
-  package func objection(to backups: [StoredBackup]) -> String? {
+  /// - Parameter damaged: the backups of these claims that a check has found to lack data.
+  package func objection(
+    to backups: [StoredBackup], besides damaged: [StoredBackup] = [], in cluster: Cluster
+  ) -> String? {
     guard backups.allSatisfy({ $0.kind == .consistent }) else {
       return "its newest backup at the target was taken live"
     }
-    guard backups.allSatisfy({ $0.order?.round ?? 0 >= round }) else {
-      return "the target lacks its newest backup, or that is damaged"
+    if let lost = loss(withOlder: backups, in: cluster) {
+      guard damaged.contains(where: { $0.order?.round ?? 0 >= round }) else {
+        return "the target lacks its newest backup"
+      }
+      guard lost <= lossLimit else {
+        return "its newest backup is damaged, and the newest whole one is older than "
+          + "\(Self.intervalLimit) intervals"
+      }
     }
     return Set(backups.map(\.moment)).count == 1
       ? nil : "the backups of its pod's claims are not of one moment"
+  }
+
+  /// Returns the loss if some backups are older than those that the log names; nil otherwise.
+  private func loss(withOlder backups: [StoredBackup], in cluster: Cluster) -> Duration? {
+    let older = backups.filter { $0.order?.round ?? 0 < round }
+    guard let death = cluster.setup.failover.outages[member.id]?.since else {
+      return older.isEmpty ? nil : loss
+    }
+    return older.map { (death - $0.time).magnitude }.max()
   }
 
   /// Returns what the log keeps as the reason for the restore of some backups.
@@ -221,9 +254,12 @@ package struct AutomaticRestore: Sendable {
     let death = cluster.setup.failover.outages[member.id]?.since
     // The target may have a later backup, whose end the log has not seen.
     let later = backups.filter { $0.order?.round ?? 0 > round }.map(\.time).min()
-    let lost = death.flatMap { death in later.map { max(.zero, death - $0) } } ?? loss
+    let older = loss(withOlder: backups, in: cluster)
+    let lost = older ?? death.flatMap { death in later.map { max(.zero, death - $0) } } ?? loss
     return
-      "\(member.name) is fenced. Up to \(lost.wholeSeconds + 1) seconds of writes before it went "
-      + "silent are lost, and any later ones, unless it returns before a pod has started"
+      "\(member.name) is fenced. "
+      + (older == nil ? "" : "The newest backup is damaged, so muster takes an older one. ")
+      + "Up to \(lost.wholeSeconds + 1) seconds of writes before it went silent are lost, and any "
+      + "later ones, unless it returns before a pod has started"
   }
 }

@@ -107,7 +107,7 @@ extension VolumeWorld {
     }
     let chosen = chooseBackups(of: application)
     guard chosen.count == names.count,
-      restore.objection(to: chosen.map(\.backup)) == nil || bug == .olderBackupWillDo,
+      restore.objection(to: chosen.map(\.backup), in: cluster) == nil || bug == .olderBackupWillDo,
       let target = dice.pick(machines.filter(\.isInContact))
     else { return }
     var group = TransferGroup(id: dice.next(), size: names.count)
