@@ -167,6 +167,32 @@ import Testing
     #expect(kept == [24, 48, 72, 106, 107, 108, 109].map(hour))
   }
 
+  @Test("Only a backup between two rounds for all relies on a check, and for an hour at most")
+  func skippedCheck() {
+    func skips(
+      minute: Int = 5, regular: Int = -1, forAll: Bool = false,
+      _ edit: (inout RoundOutcome) -> Void = { _ in }
+    ) -> Bool {
+      var cluster = Cluster()
+      cluster.setup.settings = ["backup.to": .init("/b", at: 0)]
+      var outcome = RoundOutcome(after: 1, time: hour(1))
+      outcome.saved = [SavedData("a", at: hour(1))]
+      outcome.saved[0].checked = hour(1)
+      edit(&outcome)
+      cluster.setup.volumes.apply(.backupEnded(outcome), at: 2)
+      let start = RoundStart(
+        after: 2, regular: hour(1) + .seconds(60 * regular), retried: forAll ? nil : ["n1"])
+      cluster.setup.volumes.apply(.backupBegun(start), at: 3)
+      let now = hour(1) + .seconds(60 * minute)
+      return BackupJobContext(for: ["a"], round: 3, in: cluster, at: now).skipsCheck == true
+    }
+    var failed = UnfinishedBackup(round: 1, since: hour(1))
+    #expect(skips() && skips(minute: 59) && skips { $0.unfinished["a"] = failed })
+    #expect(!skips(minute: 60) && !skips(minute: -1) && !skips(regular: 1) && !skips(forAll: true))
+    failed.problem = "no room"
+    #expect(!skips { $0.unfinished["a"] = failed } && !skips { $0.saved[0].kind = .live })
+  }
+
   @Test(
     "All data is read within four weeks, at any interval",
     arguments: [1, 24, 7 * 24, 28 * 24] as [Int64])

@@ -20,6 +20,7 @@ private let restic =
 final class ResticTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString
   private let repository: ResticRepository
+  private let patience = Shared(Duration.seconds(600))
 
   /// Makes the volume `pvc-1` with the files `row` and `other`, and its repository.
   init() async throws {
@@ -83,6 +84,19 @@ final class ResticTests: Sendable {
       .init(paths: ["pvc-1"], directory: base + "/data-volumes"), as: label)
   }
 
+  /// Saves the volume as a frequent backup does between two checks.
+  @discardableResult
+  private func saveUnchecked(expecting total: DirectoryCopy.Total) async throws -> SavedData {
+    var context = terms(checkedBefore: 0)
+    context.skipsCheck = true
+    var impatient = repository
+    impatient.patience = patience.value
+    let backup = try await VerifiedBackup(in: impatient, of: "c", context)
+    var content = VerifiedBackup.Content(paths: ["pvc-1"], directory: base + "/data-volumes")
+    content.total = total
+    return try await backup.save(content, as: backup.label(at: .now))
+  }
+
   private func thinOut() async throws {
     try await VerifiedBackup.thinning([VerifiedBackup(in: repository, of: "c", terms())]) {}
   }
@@ -128,6 +142,60 @@ final class ResticTests: Sendable {
     try await thinOut()
     #expect(try stored == 1)
     #expect(try await restoredRow() == "precious\n")
+  }
+
+  @Test("Between two checks, a backup is one run of restic, and builds on the one before")
+  func oneRun() async throws {
+    try await save(.consistent)
+    try await shell("echo newer >pvc-1/row")
+    try wrap(#"echo run >>\#(base)/runs; real "$@""#)
+    #expect(try await saveUnchecked(expecting: .init(files: 2, bytes: 6)).checked == nil)
+    #expect(try PathReader.text(of: base + "/runs") == "run\n")
+    #expect(try await restoredRow() == "newer\n")
+    #expect(try await shell("../restic snapshots --json").contains(#""files_unmodified":1"#))
+  }
+
+  @Test("Such a backup that lacks a file never counts, even if nobody has judged it")
+  func oneRunInterrupted() async throws {
+    try await save(.consistent)
+    try await shell("echo newer >pvc-1/row; chmod 0 pvc-1/other")
+    try wrap(#"[[ "$*" == *" backup "* ]] && real "$@"; kill -9 $$"#)
+    await #expect(throws: Failure.self) {
+      try await self.saveUnchecked(expecting: .init(files: 2, bytes: 6))
+    }
+    try wrap(#"real "$@""#)
+    #expect(try stored == 2)
+    #expect(try await restoredRow() == "precious\n")
+    try await thinOut()
+    #expect(try stored == 1)
+  }
+
+  @Test(
+    "Such a backup checks the target at once if restic meets a loss",
+    arguments: ["pvc-1", "pvc-1/index/*"])
+  func oneRunAfterLoss(lost: String) async throws {
+    try await save(.consistent)
+    try await shell("rm -rf ../target/volumes/\(lost)")
+    let data = try await saveUnchecked(expecting: .init(files: 2, bytes: 9))
+    #expect(data.checked != nil && !data.loss.isEmpty)
+    #expect(try await restoredRow() == "precious\n")
+  }
+
+  @Test("Such a backup may take long while the target answers, and ends if it does not")
+  func oneRunAway() async throws {
+    patience.withLock { $0 = .zero }
+    let asked = base + "/asked"
+    try wrap(
+      """
+      [[ "$*" != *" backup "* ]] || until [ -e \(asked) ]; do sleep 0.1; done
+      real "$@" && touch \(asked)
+      """)
+    #expect(try await saveUnchecked(expecting: .init(files: 2, bytes: 9)).checked == nil)
+    try wrap(#"[[ "$*" != *" backup "* ]] || exec sleep 3600; echo no route >&2; exit 1"#)
+    let failure = await #expect(throws: Failure.self) {
+      try await self.saveUnchecked(expecting: .init(files: 2, bytes: 9))
+    }
+    #expect(failure?.description.contains("no route") == true)
   }
 
   @Test(

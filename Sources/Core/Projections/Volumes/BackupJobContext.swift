@@ -10,12 +10,17 @@ package struct BackupJobContext: Codable, Sendable {
   /// check of the next.
   package static let surplusLimit: Int = 30
 
+  /// Frequent backups rely on a check of the target for this long.
+  private static let checkPeriod = Duration.seconds(3600)
+
   package var order: StoredBackup.Order
   private var milliseconds: Int64
   package var retention: BackupRetention?
   /// `backup.every`; nil if the leader does not say it.
   private var intervalSeconds: Int64?
   package var isThinningDue: Bool = false
+  /// Whether the backups rely on the last check of the target; nil if the leader does not say it.
+  package var skipsCheck: Bool?
   /// By the names of the volumes.
   package var shapes: [String: ClaimShape]?
   /// The repositories in which a machine that is off may have left locks.
@@ -28,7 +33,8 @@ package struct BackupJobContext: Codable, Sendable {
   private enum CodingKeys: String, CodingKey {
     case order
     case milliseconds = "time"
-    case retention, intervalSeconds, isThinningDue, shapes, abandoned, rounds, checkedDays
+    case retention, intervalSeconds, isThinningDue, skipsCheck, shapes, abandoned, rounds,
+      checkedDays
   }
 
   /// The leader's time. No other clock dates a backup.
@@ -57,8 +63,21 @@ package struct BackupJobContext: Codable, Sendable {
     let ruleIndex = setup.settings[SettingTable.rows.backupRetention.name]?.index ?? 0
     isThinningDue = names.contains { name in
       checkedDays[name] != Self.day(of: time) || setup.savedRound(of: name) < ruleIndex
-        || setup.lastRound?.unfinished[name] != nil
+        || setup.lastRound?.unfinished[name]?.problem.isEmpty == false
     }
+    skipsCheck = !isThinningDue && names.allSatisfy { Self.hasRecentCheck($0, in: setup, at: now) }
+  }
+
+  /// Each round for all checks the target, and so does the first backup after a restore.
+  private static func hasRecentCheck(_ name: String, in setup: KubernetesSetup, at now: Timestamp)
+    -> Bool
+  {
+    guard name != SavedData.cluster, let saved = setup.newestBackup(of: name),
+      saved.kind == .consistent, saved.round > setup.lastForeignRound,
+      !setup.isReplacedSinceBackup(name), let checked = saved.checked,
+      let start = setup.volumes.lastStart?.value, start.retried != nil
+    else { return false }
+    return start.regular <= checked && checked <= now && now - checked < checkPeriod
   }
 
   private static func day(of time: Timestamp) -> Int64 { max(0, time.milliseconds) / 86_400_000 }

@@ -143,7 +143,9 @@ struct BackupJob {
     var data = reported
     let earliest = Timestamp(milliseconds: 0)
     data.time = min(max(data.time, earliest), dueBackups.now)
-    data.checked = data.checked.map { min(max($0, earliest), dueBackups.now) }
+    data.checked =
+      data.checked.map { min(max($0, earliest), dueBackups.now) }
+      ?? dueBackups.setup.newestBackup(of: data.name)?.checked
     data.reason = VolumeEvent.recordable(data.reason)
     data.claim = volumes.first { $0.name == data.name }?.claim ?? ""
     data.round = round

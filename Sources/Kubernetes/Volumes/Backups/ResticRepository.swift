@@ -30,6 +30,8 @@ package struct ResticRepository: Sendable {
   let dataDirectory: DataDirectory
   /// Whether it keeps copies of the repository's index on this machine.
   package var hasCache: Bool = true
+  /// The time after which `unlessAway` asks the target.
+  var patience = Duration.seconds(60)
 
   package init(
     _ name: String, with access: TargetAccess, program: String, in dataDirectory: DataDirectory
@@ -70,13 +72,18 @@ package struct ResticRepository: Sendable {
 
   /// Returns its backups in no order, without drafts; nil if it does not exist.
   func listing() async throws -> [StoredBackup]? {
+    try await snapshots()?.compactMap { $0.backup(of: name) }
+  }
+
+  /// Returns nil if it does not exist.
+  func snapshots() async throws -> [ResticSnapshot]? {
     let output = try await run(["snapshots", "--no-lock"], limit: Self.listLimit)
     if output.code == Code.noRepository { return nil }
     try check(output)
     guard let line = output.lines.last(where: { $0.hasPrefix("[") }),
       let snapshots = try? JSON.decode([ResticSnapshot].self, Array(line.utf8))
     else { throw await unknownAnswer(output, of: "snapshots") }
-    return snapshots.compactMap { $0.backup(of: name) }
+    return snapshots
   }
 
   /// Returns the backups of all clusters, in no order.
@@ -131,6 +138,24 @@ package struct ResticRepository: Sendable {
     guard first.code == Code.locked else { return first }
     try check(try await run(["unlock"], limit: Self.listLimit))
     return try await command()
+  }
+
+  /// Runs a command of any length. If that takes long, it asks the target once, and ends the
+  /// command unless the target answers.
+  func unlessAway(_ command: @escaping @Sendable () async throws -> ProgramOutput) async throws
+    -> ProgramOutput
+  {
+    try await withThrowingTaskGroup(of: ProgramOutput?.self) { tasks in
+      defer { tasks.cancelAll() }
+      tasks.addTask { try await command() }
+      tasks.addTask {
+        try await Task.sleep(for: patience)
+        _ = try await exists()
+        return nil
+      }
+      for try await case let output? in tasks { return output }
+      throw CancellationError()
+    }
   }
 
   /// Call this only if the one other machine that has written here is known to be off.

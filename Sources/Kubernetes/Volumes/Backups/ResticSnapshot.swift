@@ -9,12 +9,14 @@ struct ResticSnapshot: Decodable {
   /// What restic has counted. Versions before 0.17 store none.
   struct Summary: Decodable {
     var files: Int64?
+    var bytes: Int64?
     var newDirectories: Int64?
     var changedDirectories: Int64?
     var otherDirectories: Int64?
 
     enum CodingKeys: String, CodingKey {
       case files = "total_files_processed"
+      case bytes = "total_bytes_processed"
       case newDirectories = "dirs_new"
       case changedDirectories = "dirs_changed"
       case otherDirectories = "dirs_unmodified"
@@ -49,14 +51,25 @@ struct ResticSnapshot: Decodable {
 
   static func tag(ofDamageAt time: Timestamp) -> String { "damaged=\(time.rfc3339)" }
 
+  /// Returns the tag with which a snapshot counts only if restic has read exactly that much.
+  static func tag(expecting total: DirectoryCopy.Total) -> String {
+    "expected=\(total.files).\(total.bytes)"
+  }
+
+  /// Whether restic has read other files than its tag expects.
+  var isIncomplete: Bool {
+    values(of: "expected").contains { $0 != "\(summary?.files ?? 0).\(summary?.bytes ?? 0)" }
+  }
+
   private func values(of key: String) -> [String] {
     (tags ?? []).filter { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
   }
 
-  /// Returns nil for a draft, and for what `restic repair snapshots` has left of a backup.
+  /// Returns nil for a draft, for an incomplete snapshot, and for what `restic repair snapshots`
+  /// has left of a backup.
   func backup(of volume: String) -> StoredBackup? {
     guard let time = Timestamp(rfc3339: time), hostname?.hasPrefix(Self.draftPrefix) != true,
-      tags?.contains("repaired") != true
+      tags?.contains("repaired") != true, !isIncomplete
     else {
       return nil
     }

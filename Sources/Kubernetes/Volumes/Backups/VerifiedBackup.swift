@@ -9,6 +9,9 @@ import Projections
 /// restic writes a snapshot even if it could not read all files, or if the target has lost data on
 /// which it builds. So each one begins as a draft, under another host name, and gets its cluster's
 /// name only once it is known to be whole.
+///
+/// That takes five runs of restic. Between two checks of the target, a local copy is saved in one
+/// run: a tag says what the copy has, so the snapshot itself shows whether it lacks a file.
 struct VerifiedBackup {
   /// What restic reads.
   struct Content {
@@ -17,6 +20,8 @@ struct VerifiedBackup {
     var options: [String] = []
     /// Words that come before restic's.
     var wrapper: [String] = []
+    /// What it has; nil if programs may change that.
+    var total: DirectoryCopy.Total?
     /// Throws if a draft with these files must not count.
     var verify: (DirectoryCopy.Total) async throws -> Void = { _ in }
   }
@@ -27,26 +32,31 @@ struct VerifiedBackup {
   let repository: ResticRepository
   private let cluster: String
   private let context: BackupJobContext
-  /// What the repository had before.
-  private let earlier: [StoredBackup]
+  /// What the repository had before; nil while nothing has asked the target.
+  private var listed: [StoredBackup]?
 
   /// Creates the repository if necessary.
   init(in repository: ResticRepository, of cluster: String, _ context: BackupJobContext)
     async throws
   {
-    try await repository.requireSharedDirectory()
-    let listed = try await repository.listing()
-    if listed == nil {
-      try await repository.create()
-    } else if context.abandoned.contains(repository.name) {
-      try await repository.removeAllLocks()
-    }
     self.repository = repository
     self.cluster = cluster
     self.context = context
-    earlier = listed ?? []
+    try await repository.requireSharedDirectory()
+    if context.skipsCheck != true { try await open() }
   }
 
+  private mutating func open() async throws {
+    let found = try await repository.listing()
+    if found == nil {
+      try await repository.create()
+    } else if context.abandoned.contains(name) {
+      try await repository.removeAllLocks()
+    }
+    listed = found ?? []
+  }
+
+  private var earlier: [StoredBackup] { listed ?? [] }
   private var name: String { repository.name }
   private var now: Timestamp { context.time }
 
@@ -58,8 +68,41 @@ struct VerifiedBackup {
   }
 
   func save(_ content: Content, as label: StoredBackup) async throws -> SavedData {
+    guard listed == nil else { return try await saveAndCheck(content, as: label) }
+    if try await saveInOneRun(content, as: label) {
+      return SavedData(name, at: label.time, label.kind)
+    }
+    var opened = self
+    try await opened.open()
+    return try await opened.saveAndCheck(content, as: label)
+  }
+
+  /// - Returns: false if that cannot be done, or if the target needs a check.
+  private func saveInOneRun(_ content: Content, as label: StoredBackup) async throws -> Bool {
+    guard let total = content.total else { return false }
+    let report: ResticReport
+    do {
+      report = try await write(
+        content, as: label, ["--host", cluster, "--tag", ResticSnapshot.tag(expecting: total)])
+    } catch let error as Failure
+      where ![.unreachable, .timedOut, .damaged].contains(error.exitCode)
+    {
+      // The backup with a check repairs the cause, or reports it.
+      return false
+    }
+    try await verify(content, report)
+    return report.loss == nil
+  }
+
+  private func verify(_ content: Content, _ report: ResticReport) async throws {
+    do { try await content.verify(report.total) } catch {
+      throw await discard(report, because: "\(error)")
+    }
+  }
+
+  private func saveAndCheck(_ content: Content, as label: StoredBackup) async throws -> SavedData {
     var draft: Result<ResticReport, any Error>
-    do { draft = .success(try await write(content, as: label, isWhole: false)) } catch
+    do { draft = .success(try await writeDraft(content, as: label, isWhole: false)) } catch
       where ![.unreachable, .timedOut].contains((error as? Failure)?.exitCode)
     {
       // A damaged index may be the cause.
@@ -69,12 +112,12 @@ struct VerifiedBackup {
     let damaged =
       findings.errors.isEmpty
       ? []
-      : try await repair(findings, &draft) { try await write(content, as: label, isWhole: true) }
+      : try await repair(findings, &draft) {
+        try await writeDraft(content, as: label, isWhole: true)
+      }
     try await repository.mark(damaged, among: earlier, at: now)
     let report = try draft.get()
-    do { try await content.verify(report.total) } catch {
-      throw await discard(report, because: "\(error)")
-    }
+    try await verify(content, report)
     try await confirm(report.snapshot)
     var data = SavedData(name, at: label.time, label.kind)
     data.checked = label.time
@@ -122,23 +165,31 @@ struct VerifiedBackup {
   }
 
   /// - Parameter isWhole: whether restic reads all files, and not only those that have changed.
-  private func write(_ content: Content, as label: StoredBackup, isWhole: Bool) async throws
+  private func writeDraft(_ content: Content, as label: StoredBackup, isWhole: Bool) async throws
+    -> ResticReport
+  {
+    let parent = earlier.filter { $0.cluster == cluster && $0.damaged == nil }.newestFirst(at: now)
+      .first
+    let base = (isWhole ? nil : parent).map { ["--parent", $0.id] } ?? ["--force"]
+    return try await write(
+      content, as: label, ["--host", ResticSnapshot.draftPrefix + cluster] + base)
+  }
+
+  private func write(_ content: Content, as label: StoredBackup, _ options: [String]) async throws
     -> ResticReport
   {
     let time = label.time.rfc3339.dropLast().replacing("T", with: " ")
-    let parent = earlier.filter { $0.cluster == cluster && $0.damaged == nil }.newestFirst(at: now)
-      .first
-    var words = [
-      "backup", "--host", ResticSnapshot.draftPrefix + cluster, "--time", String(time),
-      "--one-file-system",
-    ]
-    words += (isWhole ? nil : parent).map { ["--parent", $0.id] } ?? ["--force"]
+    var words = ["backup"] + options + ["--time", String(time), "--one-file-system"]
     words += try ResticSnapshot.tags(of: label).flatMap { ["--tag", $0] }
     words += content.options + ["--"] + content.paths
-    let output = try await repository.unlocking {
-      try await repository.run(
-        words, in: content.directory, limit: ProgramOptions.longest, wrapper: content.wrapper)
+    let command: @Sendable () async throws -> ProgramOutput = {
+      [repository, words, directory = content.directory, wrapper = content.wrapper] in
+      try await repository.unlocking {
+        try await repository.run(
+          words, in: directory, limit: ProgramOptions.longest, wrapper: wrapper)
+      }
     }
+    let output = try await listed == nil ? repository.unlessAway(command) : command()
     let lacksFiles = output.code == ResticRepository.Code.someFilesMissing
     if !lacksFiles { try repository.check(output) }
     guard let report = ResticReport(output) else {
@@ -151,10 +202,10 @@ struct VerifiedBackup {
     throw await discard(report, because: "a file cannot be read (\(defect)). \(advice)")
   }
 
-  /// Deletes a draft that is not whole, and returns the error for it.
+  /// Deletes a snapshot that is not whole, and returns the error for it.
   private func discard(_ report: ResticReport, because reason: String) async -> Failure {
     var message = reason
-    // restic alone would take the draft for the newest backup.
+    // restic alone would take it for the newest backup.
     do {
       try await repository.change(["forget", report.snapshot], limit: ResticRepository.listLimit)
     } catch {
@@ -204,10 +255,18 @@ struct VerifiedBackup {
       $0.count >= BackupJobContext.surplusLimit
     }
     guard first.context.isThinningDue || hasMany else { return }
-    for member in group { all[member.name] = try await member.repository.backups() }
+    var incomplete: [String: [String]] = [:]
+    for member in group {
+      let snapshots = try await member.repository.snapshots() ?? []
+      all[member.name] = snapshots.compactMap { $0.backup(of: member.name) }
+      incomplete[member.name] = snapshots.filter {
+        $0.isIncomplete && $0.hostname == member.cluster
+      }.map(\.id)
+    }
     let surplus = first.surplus(among: all)
     for member in group {
-      try await member.delete(surplus[member.name] ?? [], of: all[member.name] ?? [])
+      let ids = (surplus[member.name] ?? []).map(\.id) + (incomplete[member.name] ?? [])
+      try await member.delete(ids, of: all[member.name] ?? [])
     }
   }
 
@@ -216,16 +275,16 @@ struct VerifiedBackup {
       among: all.mapValues { $0.filter { $0.cluster == cluster || $0.damaged != nil } })
   }
 
-  private func delete(_ surplus: [StoredBackup], of all: [StoredBackup]) async throws {
+  private func delete(_ surplus: [String], of all: [StoredBackup]) async throws {
     try await repository.change([
       "forget", "--host", ResticSnapshot.draftPrefix + cluster, "--unsafe-allow-remove-all",
     ])
     // A command's length has a limit.
     for start in stride(from: 0, to: surplus.count, by: 1000) {
-      try await repository.change(["forget", "--"] + surplus[start...].prefix(1000).map(\.id))
+      try await repository.change(["forget", "--"] + surplus[start...].prefix(1000))
     }
     // restic refuses that while a snapshot lacks data.
-    guard all.allSatisfy({ $0.damaged == nil || surplus.contains($0) }) else { return }
+    guard all.allSatisfy({ $0.damaged == nil || surplus.contains($0.id) }) else { return }
     // Also if nothing was forgotten just now, since failed backups leave data behind.
     try await repository.change(["prune"])
   }

@@ -74,7 +74,7 @@ package struct VolumeSaver: Sendable {
   }
 
   private func save(_ group: [VolumeToSave], into result: inout VolumeJobResult) async throws {
-    // No pod is paused for a target that is away.
+    // No pod is paused for a target that is away, except once between two checks.
     var parts: [Part] = []
     for volume in group { parts.append(try await part(for: volume)) }
     let sizes = try await directories.sizes(
@@ -153,6 +153,7 @@ package struct VolumeSaver: Sendable {
     let labels = try await labels(for: parts, at: time(at: taken.moment))
     for (place, name) in names.enumerated() {
       var content = VerifiedBackup.Content(paths: [name], directory: copies.holder(of: name))
+      content.total = taken.totals[place]
       content.verify = { total in
         guard total == taken.totals[place], try await copies.isIntact(name) else {
           throw Failure("its local copy was damaged, and is made anew", .damaged)
