@@ -11,6 +11,7 @@ package import NodeOptions
 package import NodeRuntime
 package import Notifications
 package import Platform
+import Projections
 import Replication
 
 /// The running node, as the features get it.
@@ -61,6 +62,7 @@ package struct AgentAccess: NodeAccess {
     return bytes
   }
 
+  package var stoppedNodes: [String] { agent.board.absences.compactMap(\.subject) }
   package var hooksStart: UInt64? { agent.hooks.startIndex }
 
   package func runIncidentHook(_ message: OwnerMessage) async throws {

@@ -8,35 +8,33 @@ import Notifications
 import Platform
 import Projections
 
-/// Tells the owner about incidents through one channel. The leader sends. Every server follows the
-/// incidents, so that it can take over, and sends by itself once it has no quorum.
+/// Tells the owner about trouble through one channel. Every server knows which message is due. The
+/// leader has the first turn to send it, and the others follow until one has recorded a delivery.
 struct IncidentNotifier: Keeper {
   private static let interval = Duration.seconds(5)
-  private static let reminderInterval = Duration.seconds(60)
-  /// A restart of the receiver takes less.
-  private static let gracePeriod = Duration.seconds(60)
+  /// The time between two reminders, and for which a receiver may fail: its restart takes less.
+  private static let minute = Duration.seconds(60)
 
   let spacing = Duration.seconds(1)
   private let agent: any NodeAccess
   private let log: any ControlPlaneAccess
-  private let survey: QuorumSurvey
+  private let survey: ServerSurvey
   private var channel: any MessageChannel
   private var feed: any IncidentFeed
   private var start: ChannelStart?
-  private var queue: MessageQueue?
+  private var queue = MessageQueue(after: 0)
   /// The index of the newest `incident.notified` that the queue knows.
   private var adopted: UInt64 = 0
   /// Whether a message was delivered that the log does not have yet.
   private var owesRecord = false
-  private var loss: QuorumLoss?
-  /// The news of that loss, if this server has delivered it.
-  private var sentLoss: OwnerMessage.News?
+  /// Nil while this server has a quorum.
+  private var lacksQuorumSince: Timestamp?
   private var nextReminder = Instant.zero
   private var backoff = DeliveryBackoff()
 
   init(
     _ channel: any MessageChannel, on agent: any NodeAccess, log: any ControlPlaneAccess,
-    survey: QuorumSurvey
+    survey: ServerSurvey
   ) {
     self.channel = channel
     self.agent = agent
@@ -60,19 +58,33 @@ struct IncidentNotifier: Keeper {
     let cluster = await log.cluster()
     let current = try await channel.start(in: cluster)
     if current != start { begin(at: current) }
-    guard current != nil else {
-      pass.again(after: MessageQueue.shortestIncident)
+    guard current != nil, let own = agent.file.nodeID else {
+      pass.again(after: MessageQueue.delay)
       return pass.skip()
     }
     pass.again(after: Self.interval)
-    if await log.hasQuorum() {
-      note(loss: nil)
-      try await reportIncidents(in: cluster)
-    } else {
-      await reportLossOfQuorum(in: cluster)
+    let (concerns, rank) = await look(at: cluster, from: own)
+    // An alarm does not wait for a history that cannot be read.
+    let incidents = Result {
+      try feed.incidents(endedAfter: queue.horizon, at: max(agent.clock.wall, cluster.lastTime))
     }
+    let recorded = cluster.setup.deliveries[channel.kind].flatMap { $0.index > adopted ? $0 : nil }
+    adopted = recorded?.index ?? adopted
+    queue.observe(concerns, (try? incidents.get()) ?? [], record: recorded?.value, at: now)
+
+    if let news = queue.next(at: now, rank: rank) {
+      await send(news, in: cluster)
+    } else {
+      await remind(in: cluster, isOnDuty: rank == 0 || lacksQuorumSince != nil)
+    }
+    survey.note(hasSent: queue.hasToldOfQuorum, through: channel.kind)
+    if owesRecord, lacksQuorumSince == nil {
+      try await agent.append(.notified(queue.record(of: channel.kind)), actor: agent.file.name)
+      owesRecord = false
+    }
+    _ = try incidents.get()
     if let reason = backoff.reason {
-      pass.suspect(alert(about: reason, on: pass.node), gracePeriod: Self.gracePeriod)
+      pass.suspect(alert(about: reason, on: pass.node), gracePeriod: Self.minute)
     }
   }
 
@@ -81,93 +93,77 @@ struct IncidentNotifier: Keeper {
   private mutating func begin(at start: ChannelStart?) {
     self.start = start
     feed = log.makeIncidentFeed()
-    queue = start.map {
-      MessageQueue(DeliveryRecord(channel.kind, through: $0.index), ownCondition: condition.name)
-    }
+    queue = MessageQueue(after: start?.index ?? 0)
     adopted = start.flatMap { $0.voidsEarlierRecords ? $0.index : nil } ?? 0
     owesRecord = false
     backoff = DeliveryBackoff()
-    note(loss: nil)
   }
 
-  // MARK: With a quorum
-
-  private mutating func reportIncidents(in cluster: Cluster) async throws {
-    if let recorded = cluster.setup.deliveries[channel.kind], recorded.index > adopted {
-      queue?.adopt(recorded.value)
-      adopted = recorded.index
+  /// Returns what is wrong, and how many servers have their turns before this one.
+  private mutating func look(at cluster: Cluster, from own: NodeID) async -> ([Concern], Int) {
+    let wall = agent.clock.wall
+    // This channel's own failure can be told only when it is over.
+    let concerns = Concern.all(in: cluster, at: wall).filter {
+      $0.trouble.key.condition != condition.name
     }
-    guard let through = queue?.record.through else { return }
-    let incidents = try feed.incidents(
-      endedAfter: through, at: max(agent.clock.wall, cluster.lastTime))
-    let moment = now
-    queue?.observe(incidents, at: moment)
-    guard await log.isLeading() else { return backoff = DeliveryBackoff() }
-
-    // The record of an earlier leader may not be applied yet.
-    if queue?.next(at: now) != nil, backoff.allowsAttempt(at: now) {
-      let confirmed = try await log.confirmedCluster(to: "send a message")
-      guard confirmed.setup.deliveries == cluster.setup.deliveries else { return }
+    if await log.hasQuorum() {
+      lacksQuorumSince = nil
+      let before = cluster.controlPlane.count { $0.id < own && $0.id != cluster.leader }
+      return (concerns, await log.isLeading() ? 0 : before + 1)
     }
-    while let news = queue?.next(at: now), await deliver(news) {
-      queue?.noteDelivery(of: news)
-      owesRecord = true
-      try await record()
-    }
-    try await record()
-    guard queue?.next(at: now) == nil else { return }
-    await remind(of: queue?.announced.map { .began($0) } ?? [])
-  }
-
-  private mutating func record() async throws {
-    guard owesRecord, let record = queue?.record else { return }
-    try await agent.append(.notified(record), actor: agent.file.name)
-    owesRecord = false
-  }
-
-  // MARK: Without a quorum
-
-  private mutating func note(loss: QuorumLoss?) {
-    self.loss = loss
-    sentLoss = nil
-    survey.note(hasSent: false, through: channel.kind)
-  }
-
-  private mutating func reportLossOfQuorum(in cluster: Cluster) async {
-    if let sentLoss { return await remind(of: [sentLoss]) }
-    guard let loss else { return note(loss: QuorumLoss(since: now, began: agent.clock.wall)) }
-    guard loss.hasLasted(at: now), let own = agent.file.nodeID else { return }
+    let since = lacksQuorumSince ?? wall
+    lacksQuorumSince = since
     let peers = await survey.peers(in: cluster, about: channel.kind)
-    guard let news = loss.news(on: own, in: cluster, peers: peers, at: now) else {
-      return backoff = DeliveryBackoff()
-    }
-    guard await deliver(news) else { return }
-    sentLoss = news
-    survey.note(hasSent: true, through: channel.kind)
+    var lack = Concern.noQuorum(
+      on: own, in: cluster, answering: Set(peers.keys), stopped: agent.stoppedNodes, since: since,
+      at: wall)
+    if peers.values.contains(where: { $0 != .waits }) { lack.isExcused = true }
+    return ([lack] + concerns, peers.keys.count { $0 < own })
   }
 
-  // MARK: Sending
+  private mutating func send(_ due: OwnerMessage.News, in cluster: Cluster) async {
+    guard backoff.allowsAttempt(at: now) else { return }
+    // The record of another server may not be applied yet. In doubt, the message comes twice.
+    if lacksQuorumSince == nil, await log.confirm(within: Self.interval),
+      await log.cluster().setup.deliveries[channel.kind] != cluster.setup.deliveries[channel.kind]
+    {
+      return
+    }
+    var news = due
+    news.starved = await survey.starvedNodes(behind: news.new, in: cluster)
+    guard await deliver(news, in: cluster) else { return }
+    queue.noteDelivery(of: news, at: now)
+    owesRecord = true
+    nextReminder = now + Self.minute
+  }
 
   /// Repeats all that is still true, for a receiver that needs it.
-  private mutating func remind(of open: [OwnerMessage.News]) async {
-    guard channel.needsReminders, !open.isEmpty else { return backoff = DeliveryBackoff() }
-    guard now >= nextReminder else { return }
-    for news in open {
-      guard await deliver(news, isReminder: true) else { return }
-    }
-    nextReminder = now + Self.reminderInterval
+  private mutating func remind(in cluster: Cluster, isOnDuty: Bool) async {
+    guard channel.needsReminders, isOnDuty, let news = queue.reminder,
+      lacksQuorumSince == nil || queue.hasToldOfQuorum
+    else { return backoff = DeliveryBackoff() }
+    guard now >= nextReminder, backoff.allowsAttempt(at: now) else { return }
+    if await deliver(news, in: cluster) { nextReminder = now + Self.minute }
   }
 
   /// Returns whether the message was accepted. `backoff` has the reason if it was not.
-  private mutating func deliver(_ news: OwnerMessage.News, isReminder: Bool = false) async -> Bool {
-    guard backoff.allowsAttempt(at: now) else { return false }
-    let message = OwnerMessage(news, cluster: agent.file.cluster, sender: agent.file.name)
+  private mutating func deliver(_ news: OwnerMessage.News, in cluster: Cluster) async -> Bool {
+    let message = OwnerMessage(news, from: agent, name: cluster.setup[\.clusterName])
     do { try await channel.deliver(message) } catch {
+      if backoff.reason == nil { agent.logger.warning("cannot \(duty): \(error)") }
       backoff.note(error, at: now)
       return false
     }
     backoff = DeliveryBackoff()
+    let isReminder = news.state == .open && news.new.isEmpty
     if !isReminder { agent.logger.info("\(condition.name): delivered \"\(message.title)\"") }
     return true
+  }
+}
+
+extension OwnerMessage {
+  init(_ news: News, from agent: any NodeAccess, name: String?) {
+    self.init(
+      news, cluster: agent.file.cluster, name: name, sender: agent.file.name, at: agent.clock.wall)
   }
 }

@@ -32,8 +32,10 @@ struct ChannelStart: Equatable {
 
 /// The setting `notify.to`.
 struct URLChannel: MessageChannel {
+  static let condition: ConditionID = "notify"
+
   let kind = DeliveryRecord.Channel.url
-  let condition: ConditionID = "notify"
+  var condition: ConditionID { Self.condition }
   let duty = "send messages to notify.to"
   let fix = "check that receiver, or name another: muster set notify.to=URL"
   let agent: any NodeAccess
@@ -52,7 +54,7 @@ struct URLChannel: MessageChannel {
 
   func deliver(_ message: OwnerMessage) async throws {
     guard let receiver else { throw Failure("notify.to is not set") }
-    try await receiver.send(ReceiverRequest(message, to: receiver.url, at: agent.clock.wall))
+    try await receiver.send(ReceiverRequest(message, to: receiver.url))
   }
 }
 

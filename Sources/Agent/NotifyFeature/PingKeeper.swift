@@ -5,10 +5,10 @@ import Notifications
 import Platform
 import Projections
 
-/// Calls `notify.ping` each minute, while this server leads a cluster without an open incident.
+/// Calls `notify.ping` each minute, while this server leads a cluster that works.
 struct PingKeeper: Keeper {
   private static let interval = Duration.seconds(60)
-  /// A new leader, or the end of an incident, is noticed after this time.
+  /// A new leader, or the end of a trouble, is noticed after this time.
   private static let lookInterval = Duration.seconds(10)
   private static let gracePeriod = Duration.seconds(150)
 
@@ -17,7 +17,6 @@ struct PingKeeper: Keeper {
   let spacing = Duration.seconds(1)
   let agent: any NodeAccess
   let log: any ControlPlaneAccess
-  var feed: any IncidentFeed
   var nextPing = Instant.zero
   var backoff = DeliveryBackoff()
 
@@ -41,7 +40,7 @@ struct PingKeeper: Keeper {
       return pass.skip()
     }
     let now = pass.clock.now
-    if now >= nextPing, backoff.allowsAttempt(at: now), try await isHealthy(cluster) {
+    if now >= nextPing, backoff.allowsAttempt(at: now), await isWorking(cluster) {
       await ping(try await Receiver(digest, on: agent), at: now)
     }
     if nextPing > now { pass.again(after: nextPing - now) }
@@ -50,12 +49,18 @@ struct PingKeeper: Keeper {
     }
   }
 
-  /// The incident of a failing ping does not count, or it could never end.
-  private mutating func isHealthy(_ cluster: Cluster) async throws -> Bool {
+  /// A lesser trouble stops the pings only if no message can tell of it. Pings that have stopped
+  /// say nothing about a later outage.
+  private func isWorking(_ cluster: Cluster) async -> Bool {
     guard await log.hasQuorum() else { return false }
-    return try feed.incidents(endedAfter: cluster.lastIndex, at: agent.clock.wall).allSatisfy {
-      $0.end != nil || $0.isPlanned || $0.condition == condition.name
+    // The trouble of a failing ping does not count, or it could never end.
+    let concerns = Concern.all(in: cluster, at: agent.clock.wall).filter {
+      !$0.isExcused && $0.trouble.key.condition != condition.name
     }
+    let canSend =
+      cluster.setup[\.notifyURL] != nil
+      && !concerns.contains { $0.trouble.key.condition == URLChannel.condition.name }
+    return concerns.allSatisfy { canSend && $0.impact < .api }
   }
 
   private mutating func ping(_ receiver: Receiver, at now: Instant) async {

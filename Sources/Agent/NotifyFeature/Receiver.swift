@@ -30,8 +30,9 @@ struct Receiver: Sendable {
     self.url = url
   }
 
-  /// Returns once the receiver has accepted a request.
-  func send(_ request: ReceiverRequest) async throws {
+  /// Returns once the receiver has accepted a request, with the beginning of its answer.
+  @discardableResult
+  func send(_ request: ReceiverRequest) async throws -> String {
     guard let curl = LocalMachine.find("curl") else {
       let command = PackageInstaller.current.command(installing: [.curl, .certificates])
       throw Rejection(description: "curl is not installed; run: \(command)")
@@ -46,7 +47,7 @@ struct Receiver: Sendable {
     guard let answer = ReceiverAnswer(output.text) else {
       throw Rejection(description: shown(output.failure(of: "curl").message))
     }
-    guard let problem = answer.problem else { return }
+    guard let problem = answer.problem else { return shown(answer.body) }
     throw Rejection(description: problem, answer: shown(answer.body), retryAfter: answer.retryAfter)
   }
 

@@ -1,94 +1,173 @@
 package import Basics
 package import Membership
 
-/// Decides which messages about incidents one channel still owes.
+/// Decides which message one channel owes. Every server has one, and they agree through the log.
 ///
-/// A message counts only once it is delivered, and the log gets the `record` afterwards. So a new
-/// leader may repeat a message, but loses none.
+/// An alarm is due when the set of concerns that have lasted gains a member, or one gets worse. The
+/// all-clear is due when the set is empty again. Incidents decide neither: they only add the news
+/// of a trouble that was over before anybody could send.
 package struct MessageQueue: Sendable {
-  /// An incident that is shorter gives no message.
-  package static let shortestIncident: Duration = .seconds(30)
+  /// How long a concern must last or be gone, and the least time between two messages.
+  package static let delay: Duration = .seconds(30)
 
-  package private(set) var record: DeliveryRecord
-  /// The incidents whose end was delivered, and which `record.through` has not passed yet.
-  private var closed: Set<UInt64> = []
-  /// Since when this node has seen each unplanned incident. Unlike its beginning, that needs no
-  /// wall clock, and leaves the log the time to record an end.
-  private var seen: [UInt64: Instant] = [:]
+  /// A concern that the owner knows of.
+  private struct Told: Sendable {
+    var concern: Concern
+    var lastSeen: Instant
+  }
+
+  /// No incident that has ended up to this index needs a message.
+  private var through: UInt64
+  private var told: [Trouble.Key: Told] = [:]
+  /// Whether the owner waits for an all-clear.
+  private var isAlarmed = false
+  /// The ids of the incidents that have had a concern which the owner knows of.
+  private var toldIncidents: Set<UInt64> = []
+  private var lastMessage: Instant?
+
+  private var concerns: [Concern] = []
   private var incidents: [IncidentNews] = []
-  /// The condition that fails while this channel does. Only its end can be delivered.
-  private let ownCondition: String
+  /// Since when this node has seen each concern, and the end of each incident. Unlike the times in
+  /// the log, these need no wall clock.
+  private var seen: [Trouble.Key: Instant] = [:]
+  private var seenEnds: [UInt64: Instant] = [:]
+  /// Since when a message is due.
+  private var dueSince: Instant?
 
-  package init(_ record: DeliveryRecord, ownCondition: String) {
-    self.record = record
-    self.ownCondition = ownCondition
+  package init(after index: UInt64) { through = index }
+
+  /// The index after which `observe` needs the incidents that have ended.
+  package var horizon: UInt64 { through }
+
+  /// Whether this server has delivered the news that it lacks a quorum.
+  package var hasToldOfQuorum: Bool { told[Concern.noQuorum] != nil }
+
+  /// Returns what the log should keep of the deliveries.
+  package func record(of channel: DeliveryRecord.Channel) -> DeliveryRecord {
+    DeliveryRecord(channel, through: through, open: told.values.map(\.concern.index).sorted())
   }
 
-  /// Goes on from what another leader has recorded, unless this node is further.
-  package mutating func adopt(_ other: DeliveryRecord) {
-    let known = Set(record.open).union(other.open).subtracting(closed)
-    record.through = max(record.through, other.through)
-    record.open = known.sorted()
-  }
-
-  /// Takes the incidents that are open, or have ended after `record.through`.
-  package mutating func observe(_ current: [IncidentNews], at now: Instant) {
-    incidents = current.filter { ($0.end?.index ?? .max) > record.through }
-    let unplanned = incidents.filter { !$0.isPlanned }
-    seen = Dictionary(unplanned.map { ($0.id, seen[$0.id] ?? now) }) { first, _ in first }
-    let ids = Set(incidents.map(\.id))
-    record.open.removeAll { !ids.contains($0) }
-    closed.formIntersection(ids)
-    advance()
-  }
-
-  /// Returns the next message, in the order in which the owner should read them.
-  package func next(at now: Instant) -> OwnerMessage.News? {
-    if let incident = owedEnds.first {
-      return record.open.contains(incident.id) ? .ended(incident) : .passed(incident)
+  /// Takes the present concerns, and the incidents that are open or have ended after `horizon`.
+  /// - Parameter record: a delivery of any server that the log has got since the last call.
+  package mutating func observe(
+    _ current: [Concern], _ rows: [IncidentNews], record: DeliveryRecord? = nil, at now: Instant
+  ) {
+    concerns = current
+    if let record { adopt(record, at: now) }
+    incidents = rows.filter { $0.endIndex ?? .max > through }
+    seen = Self.firstSeen(concerns.filter { !$0.isExcused }.map(\.trouble.key), seen, at: now)
+    seenEnds = Self.firstSeen(ended.map(\.id), seenEnds, at: now)
+    for incident in incidents
+    where incident.troubles.contains(where: { told[$1] != nil || record?.open.contains($0) == true }
+    ) {
+      toldIncidents.insert(incident.id)
     }
-    return incidents.first { incident in
-      guard incident.end == nil, let since = seen[incident.id], !record.open.contains(incident.id)
-      else { return false }
-      // An alarm about a cause that is over would call the owner for nothing.
-      return now - since >= Self.shortestIncident && incident.condition != ownCondition
-        && !incident.isAbating
-    }.map { .began($0) }
-  }
-
-  /// The open incidents that the owner knows of.
-  package var announced: [IncidentNews] {
-    incidents.filter { $0.end == nil && record.open.contains($0.id) }
-  }
-
-  /// Notes that the receiver has accepted a message.
-  package mutating func noteDelivery(of news: OwnerMessage.News) {
-    switch news {
-    case .began(let incident): record.open = Set(record.open + [incident.id]).sorted()
-    case .ended(let incident), .passed(let incident):
-      record.open.removeAll { $0 == incident.id }
-      closed.insert(incident.id)
-      advance()
-    case .test, .noQuorum: break
+    for concern in concerns {
+      let key = concern.trouble.key
+      told[key]?.lastSeen = now
+      told[key]?.concern.occurrences = concern.occurrences
     }
+    // The more often it flaps, the longer it has to stay away.
+    told = told.filter { _, entry in
+      now - entry.lastSeen < Self.delay * (1 << min(max(entry.concern.occurrences, 1) - 1, 3))
+    }
+    if !isAlarmed, over.isEmpty, seenEnds.values.allSatisfy({ now - $0 >= Self.delay }) {
+      forgetEnded()
+    }
+    dueSince = due(at: now) == nil ? nil : dueSince ?? now
   }
 
-  /// The incidents whose end needs a message, by the index of that end.
-  private var owedEnds: [IncidentNews] {
-    incidents.filter { incident in
-      guard let end = incident.end, end.isFinal, end.index > record.through,
-        !closed.contains(incident.id)
-      else { return false }
-      let isWorthTelling = !incident.isPlanned && end.time - incident.began >= Self.shortestIncident
-      return isWorthTelling || record.open.contains(incident.id)
-    }.sorted { ($0.end?.index ?? 0, $0.id) < ($1.end?.index ?? 0, $1.id) }
+  /// Returns the message that this server has to send now.
+  /// - Parameter rank: how many servers have their turns before it.
+  package func next(at now: Instant, rank: Int = 0) -> OwnerMessage.News? {
+    guard let dueSince, now - dueSince >= Self.delay * rank else { return nil }
+    return due(at: now)
   }
 
-  private mutating func advance() {
-    let ends = incidents.compactMap(\.end)
-    let waiting = ends.filter { !$0.isFinal } + owedEnds.compactMap(\.end)
-    let limit = waiting.map(\.index).min() ?? .max
-    let settled = ends.map(\.index).filter { $0 < limit }
-    record.through = max(record.through, settled.max() ?? 0)
+  /// All that the owner knows of and that still holds; nil if the owner waits for no all-clear.
+  package var reminder: OwnerMessage.News? {
+    var news = news(.open, new: [])
+    news.open.removeAll { told[$0.trouble.key] == nil }
+    news.missed = []
+    return isAlarmed ? news : nil
+  }
+
+  /// Notes that the receiver has accepted the message of `next`.
+  package mutating func noteDelivery(of news: OwnerMessage.News, at now: Instant) {
+    for concern in news.state == .ended ? [] : news.open {
+      told[concern.trouble.key] = Told(concern: concern, lastSeen: now)
+    }
+    if news.state != .noQuorum { forgetEnded() }
+    isAlarmed = !told.isEmpty
+    lastMessage = now
+    dueSince = nil
+  }
+
+  private mutating func adopt(_ record: DeliveryRecord, at now: Instant) {
+    through = max(through, record.through)
+    isAlarmed = !record.open.isEmpty
+    if !isAlarmed { told = [:] }
+    for concern in concerns where record.open.contains(concern.index) {
+      told[concern.trouble.key] = Told(concern: concern, lastSeen: now)
+    }
+    if record.open.contains(0), !hasToldOfQuorum {
+      let trouble = Trouble(Concern.noQuorum, cause: "", since: .epoch)
+      told[trouble.key] = Told(concern: Concern(trouble, at: 0, impact: .quorum), lastSeen: now)
+    }
+    lastMessage = now
+    dueSince = nil
+  }
+
+  private func due(at now: Instant) -> OwnerMessage.News? {
+    let pause = lastMessage.map { now - $0 } ?? Self.delay
+    guard pause >= Self.delay else { return nil }
+    let new = concerns.filter { !$0.isExcused && isNews($0, after: pause) }
+    let lasting = new.filter { seen[$0.trouble.key].map { now - $0 >= Self.delay } == true }
+    // Without a quorum, all that the log says may be out of date.
+    if let lack = concerns.first(where: { $0.impact == .quorum }) {
+      return lasting.contains(lack) ? .init(.noQuorum, new: [lack], open: [lack]) : nil
+    }
+    if !lasting.isEmpty { return news(.open, new: new) }
+    var news = news(.ended, new: [])
+    if isAlarmed, told.isEmpty, news.open.isEmpty { return news }
+    news.isAllClear = !isAlarmed && news.open.isEmpty
+    let hasSettled = news.missed.contains { seenEnds[$0].map { now - $0 >= Self.delay } == true }
+    return hasSettled && new.isEmpty ? news : nil
+  }
+
+  /// One that keeps flapping is news again after an hour.
+  private func isNews(_ concern: Concern, after pause: Duration) -> Bool {
+    guard let known = told[concern.trouble.key]?.concern else { return true }
+    let flaps = concern.trouble.isSummary || concern.index != known.index
+    return concern.impact > known.impact
+      || concern.trouble.fitness ?? .fit > known.trouble.fitness ?? .fit
+      || flaps && pause >= TroubleState.window
+  }
+
+  private func news(_ state: OwnerMessage.State, new: [Concern]) -> OwnerMessage.News {
+    let open = concerns.filter { !$0.isExcused || told[$0.trouble.key] != nil }
+    var news = OwnerMessage.News(state, new: new, open: open)
+    news.incidents = incidents.filter { $0.endIndex == nil } + over
+    news.missed = over.map(\.id).filter { !toldIncidents.contains($0) }
+    return news
+  }
+
+  private var ended: [IncidentNews] { incidents.filter { $0.endIndex != nil } }
+
+  /// The incidents whose end the next message mentions.
+  private var over: [IncidentNews] {
+    ended.filter { $0.isNotable || toldIncidents.contains($0.id) }
+  }
+
+  private mutating func forgetEnded() {
+    through = max(through, ended.compactMap(\.endIndex).max() ?? 0)
+    incidents.removeAll { $0.endIndex != nil }
+    toldIncidents.formIntersection(incidents.map(\.id))
+  }
+
+  private static func firstSeen<Key>(_ keys: [Key], _ known: [Key: Instant], at now: Instant)
+    -> [Key: Instant]
+  {
+    Dictionary(keys.map { ($0, known[$0] ?? now) }) { first, _ in first }
   }
 }

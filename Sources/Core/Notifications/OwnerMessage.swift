@@ -1,117 +1,135 @@
 package import Basics
+import Membership
 package import PlainText
 import Projections
 
-/// A message to the cluster's owner.
+/// A message to the cluster's owner, who reads it on a phone.
 package struct OwnerMessage: Equatable, Sendable {
-  /// What a message says.
-  package enum News: Equatable, Sendable {
-    case test
-    case began(IncidentNews)
-    case ended(IncidentNews)
-    /// An incident has ended before its beginning could be delivered.
-    case passed(IncidentNews)
-    /// The sender has no quorum, so the log cannot record an incident.
-    case noQuorum(since: Timestamp, silent: [String])
+  /// The frozen names of the kinds of message.
+  package enum State: String, Sendable {
+    case test, open, ended
+    case noQuorum = "no-quorum"
   }
 
-  /// In bytes. With these, a text stays below ntfy's limit of 4 KiB.
-  private static let titleLimit = 250
-  private static let lineLimit = 700
+  /// What a message says.
+  package struct News: Equatable, Sendable {
+    package var state: State
+    /// The concerns that the owner has not heard of, and all that are open; the worst first.
+    package var new: [Concern]
+    package var open: [Concern]
+    /// The incidents that are open, or have ended since the last message.
+    package var incidents: [IncidentNews] = []
+    /// The ids of those that have ended before a message could tell of them.
+    package var missed: [UInt64] = []
+    /// For the state `ended`: whether nothing is left.
+    package var isAllClear = true
+    /// The nodes that lack the processor time for their components.
+    package var starved: [String] = []
+
+    package init(_ state: State, new: [Concern] = [], open: [Concern] = []) {
+      self.state = state
+      self.new = new
+      self.open = open
+    }
+
+    /// The incidents that have ended.
+    var over: [IncidentNews] { incidents.filter { $0.endIndex != nil } }
+
+    func incident(of concern: Concern) -> IncidentNews? {
+      incidents.first { $0.troubles[concern.index] != nil }
+    }
+  }
+
+  /// In bytes. With these, a text stays below the 4 KiB of ntfy and Telegram.
+  private static let causeLimit = 100
+  private static let lineLimit = 620
+  /// How many new concerns get their whole causes and fixes.
+  private static let detailLimit = 2
 
   package let news: News
-  /// The cluster's id, and the name of the node that sends.
+  /// The cluster's id and name, and the name of the node that sends.
   package let cluster: String
+  package let name: String
   package let sender: String
+  package let time: Timestamp
 
-  package init(_ news: News, cluster: String, sender: String) {
+  package init(_ news: News, cluster: String, name: String?, sender: String, at time: Timestamp) {
     self.news = news
     self.cluster = cluster
+    self.name = name ?? "muster"
     self.sender = sender
+    self.time = time
   }
 
   /// The incident that it is about.
-  package var incident: IncidentNews? {
-    switch news {
-    case .began(let incident), .ended(let incident), .passed(let incident): incident
-    case .test, .noQuorum: nil
-    }
+  private var incident: IncidentNews? {
+    guard news.state == .ended else { return news.new.first.flatMap(news.incident) }
+    return news.over.first { news.missed.contains($0.id) != news.isAllClear } ?? news.over.first
   }
 
-  /// The frozen name of the news.
-  package var state: String {
-    switch news {
-    case .test: "test"
-    case .began: "open"
-    case .ended, .passed: "ended"
-    case .noQuorum: "no-quorum"
-    }
-  }
+  /// The id of that incident.
+  package var id: UInt64? { incident?.id ?? (news.state == .open ? news.new.first?.index : nil) }
 
-  /// Whether the owner has to act.
-  var isAlarm: Bool {
-    switch news {
-    case .began, .noQuorum: true
-    case .test, .ended, .passed: false
-    }
-  }
-
-  /// One printable line.
+  /// One printable line with the cluster's name, the impact and the cause.
   package var title: String {
-    let title =
-      switch news {
-      case .test: "A test from muster"
-      case .began(let incident): "Incident \(incident.id): \(incident.cause)"
-      case .ended(let incident), .passed(let incident):
-        "Incident \(incident.id) is over: \(incident.cause)"
-      case .noQuorum: "No quorum on \(sender)"
-      }
-    return Self.line(title, upTo: Self.titleLimit)
+    if let concern = news.new.first {
+      let causes = [Self.brief(concern.trouble.cause)] + starvation
+      return "\(name): \(concern.impact.words): \(causes.joined(separator: "; "))"
+    }
+    let past = incident.map { " (it was: \($0.impact), \(Self.brief($0.cause)))" } ?? ""
+    return switch news.state {
+    case .test: "\(name): a test message"
+    case .ended: "\(name): \(news.isAllClear ? "all trouble" : "one incident") is over\(past)"
+    case .open, .noQuorum: "\(name): the trouble goes on"
+    }
   }
 
   /// A few printable lines.
   package var text: String {
-    (lines + ["Sent by \(sender) of cluster \(cluster)."]).filter { !$0.isEmpty }
-      .map { Self.line($0, upTo: Self.lineLimit) }.joined(separator: "\n")
+    let detailed = news.new.prefix(Self.detailLimit)
+    let details = detailed.flatMap { concern in
+      let trouble = concern.trouble
+      return ["For \(Age(max(.zero, time - trouble.since))): \(trouble.cause)."]
+        + (trouble.fix.isEmpty ? [] : ["To fix it: \(trouble.fix)"])
+    }
+    let others = news.open.filter { !detailed.contains($0) }.map { Self.brief($0.trouble.cause) }
+    let over = news.over.map { incident in
+      let doubt = incident.isBeginningExact ? "" : "up to "
+      return "\(Self.brief(incident.cause)) (\(doubt)\(Age(incident.duration)))"
+    }
+    let lines = [
+      news.state == .test ? "Messages about trouble will arrive here." : nil,
+      others.isEmpty ? nil : "Still open: \(others.joined(separator: "; ")).",
+      over.isEmpty ? nil : "Over: \(over.joined(separator: "; ")).",
+      id.map { "For details: muster incidents \($0)" }, "Sent by \(sender).",
+    ]
+    return (details + lines.compactMap(\.self)).map { Self.line($0, upTo: Self.lineLimit) }
+      .joined(separator: "\n")
   }
 
-  /// The message for programs.
+  /// The message for programs. Slack and Telegram show `text`, and Discord shows `content`.
   package var document: JSONValue {
-    .object([
-      ("schemaVersion", .number(1)), ("state", .string(state)),
-      ("id", incident.map { .number($0.id) } ?? .null), ("cluster", .string(cluster)),
-      ("sender", .string(sender)), ("title", .string(title)), ("message", .string(text)),
-      ("incident", incident?.row ?? .null),
+    // Slack would take `<!channel>` in a quoted log line for a mention.
+    let chat = "\(title)\n\(text)".replacing("<!", with: "< !")
+    return .object([
+      ("schemaVersion", .number(1)), ("state", .string(news.state.rawValue)),
+      ("id", id.map { .number($0) } ?? .null), ("cluster", .string(cluster)),
+      ("name", .string(name)), ("sender", .string(sender)), ("title", .string(title)),
+      ("message", .string(text)), ("incident", incident?.row ?? .null),
+      ("ended", .array(news.over.map { .number($0.id) })), ("text", .string(chat)),
+      ("content", .string(String(chat.unicodeScalars.prefix(2000)))),
+      ("allowed_mentions", .object([("parse", .array([]))])),
     ])
   }
 
-  private var lines: [String] {
-    switch news {
-    case .test: return ["Messages about incidents will arrive here."]
-    case .began(let incident):
-      return [
-        "Since \(incident.beginning): \(incident.cause).", "Impact: \(incident.impact).",
-        incident.fix.isEmpty ? "" : "To fix it: \(incident.fix)",
-        "For details: muster incidents \(incident.id)",
-      ]
-    case .ended(let incident), .passed(let incident):
-      let end = incident.end?.time ?? incident.began
-      let span =
-        incident.isBeginningExact
-        ? ", for \(Age(end - incident.began))" : " until \(end.rfc3339)"
-      return [
-        "From \(incident.beginning)\(span): \(incident.cause).",
-        "Impact: \(incident.impact).", incident.end.map { "Ended by: \($0.reason)." } ?? "",
-        "For details: muster incidents \(incident.id)",
-      ]
-    case .noQuorum(let since, let silent):
-      return [
-        "Since \(since.rfc3339), \(sender) has had no quorum. Unless other servers have one, the "
-          + "cluster takes no writes.",
-        silent.isEmpty ? "" : "It gets no answer from \(joinedList(silent, "and")).",
-        "For the cause and the way back, on \(sender): muster status",
-      ]
-    }
+  private var starvation: [String] {
+    news.starved.isEmpty ? [] : ["the processors of \(shortList(news.starved)) are starved"]
+  }
+
+  /// Returns the first clause of a cause. Log lines and errors of programs come after it.
+  static func brief(_ cause: String) -> String {
+    let end = [": ", ". "].compactMap { cause.firstRange(of: $0)?.lowerBound }.min()
+    return line(String(cause[..<(end ?? cause.endIndex)]), upTo: causeLimit)
   }
 
   private static func line(_ text: String, upTo limit: Int) -> String {
@@ -123,11 +141,5 @@ package struct OwnerMessage: Equatable, Sendable {
       return size <= limit - 3
     }
     return String(start) + "..."
-  }
-}
-
-extension IncidentNews {
-  fileprivate var beginning: String {
-    (isBeginningExact ? "" : "an unknown time after ") + began.rfc3339
   }
 }

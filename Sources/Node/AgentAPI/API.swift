@@ -116,6 +116,8 @@ package enum API {
   /// For each channel of messages, whether this server has a quorum or has reported its loss.
   package static let quorumNews = Get<[String: String]>(
     .GET, "/v1/notifications/quorum", .peer, on: .cluster)
+  /// Whether this machine's processors are starved.
+  package static let isStarved = Get<Bool>(.GET, "/v1/starved", .controlPlane, on: .cluster)
   /// The caller says whether it stops in order, or runs again.
   package static let stops = Route<Bool, Nothing>(.POST, "/v1/stops", .member, on: .cluster)
   /// Succeeds once this server's disks have taken a write.

@@ -11,6 +11,8 @@ import Synchronization
 /// A message for the hook `incident`, and how far it has got.
 struct IncidentRun {
   let trigger: HookTrigger
+  /// What stays the same in a retry, whose text has other durations.
+  let identity: String
   /// The programs that have succeeded. A retry does not run them again.
   var done: Set<String> = []
   /// Nil until the loop has run the programs.
@@ -25,8 +27,9 @@ extension HookRunner {
   package func runIncidentHook(_ message: OwnerMessage) async throws {
     state.withLock { state in
       guard let trigger = state.context?.trigger(for: message) else { return }
-      let earlier = state.incident.flatMap { $0.trigger == trigger ? $0.done : nil }
-      state.incident = IncidentRun(trigger: trigger, done: earlier ?? [])
+      let identity = "\(message.id ?? 0) \(message.title)"
+      let earlier = state.incident.flatMap { $0.identity == identity ? $0.done : nil }
+      state.incident = IncidentRun(trigger: trigger, identity: identity, done: earlier ?? [])
     }
     defer {
       state.withLock {
@@ -35,7 +38,11 @@ extension HookRunner {
     }
     while true {
       let (isRunning, result) = state.withLock { ($0.isRunning, $0.incident?.result) }
-      if let result { return try result.get() }
+      if let result {
+        try result.get()
+        // A later message may have the same title.
+        return state.withLock { $0.incident = nil }
+      }
       guard isRunning else { throw Failure("the agent stops", .timedOut) }
       try await Task.sleep(for: .milliseconds(100))
     }
@@ -66,8 +73,9 @@ extension HookContext {
       .incident, index: nil, about: [], before: nil, after: nil,
       adding: [("notification", message.document)])
     trigger.variables = [
-      "MUSTER_INCIDENT": message.incident.map { String($0.id) } ?? "",
-      "MUSTER_STATE": message.state, "MUSTER_TITLE": message.title, "MUSTER_MESSAGE": message.text,
+      "MUSTER_INCIDENT": message.id.map(String.init) ?? "",
+      "MUSTER_STATE": message.news.state.rawValue, "MUSTER_TITLE": message.title,
+      "MUSTER_MESSAGE": message.text,
     ]
     return trigger
   }

@@ -42,7 +42,7 @@ extension SetupEvent {
     case .archive(let event): return event.phrase
     case .notified(let record):
       let receiver = record.channel == .url ? "notify.to" : "the hook incident"
-      return "\(receiver) got a message; incidents that it knows as open: "
+      return "\(receiver) got a message; troubles that it knows as open: "
         + listOrNone(record.open.map(String.init))
     }
   }

@@ -1,4 +1,5 @@
 import Basics
+import Membership
 import Notifications
 import PlainText
 import Testing
@@ -8,8 +9,12 @@ struct ReceiverTests {
   private let now = Timestamp(seconds: 1_800_001_000)
 
   private func request(_ news: OwnerMessage.News, to url: String) throws -> ReceiverRequest {
-    let message = OwnerMessage(news, cluster: "c", sender: "n1")
-    return ReceiverRequest(message, to: try #require(ReceiverURL(url)), at: now)
+    let message = OwnerMessage(news, cluster: "c", name: "home", sender: "n1", at: now)
+    return ReceiverRequest(message, to: try #require(ReceiverURL(url)))
+  }
+
+  private func alarm(_ concerns: Concern...) -> OwnerMessage.News {
+    OwnerMessage.News(.open, new: concerns, open: concerns)
   }
 
   @Test(
@@ -38,46 +43,72 @@ struct ReceiverTests {
 
   @Test("A name stays text: it is in no header, adds no line, and is cut to what ntfy takes")
   func names() throws {
-    var incident = IncidentNews.sample(10)
-    incident.cause = "a\"\r\nurl = \"x\" {{.id}} \u{1b}[2J\0 " + String(repeating: "é", count: 5000)
-    incident.impact = incident.cause
-    incident.fix = incident.cause
-    let odd = try request(.began(incident), to: "http://h/t")
-    let plain = try request(.began(.sample(10)), to: "http://h/t")
+    var concern = Concern.sample(10)
+    concern.trouble.cause =
+      "a\"\r\nurl = \"x\" {{.id}} <!channel> \u{1b}[2J\0 " + String(repeating: "é", count: 5000)
+    concern.trouble.fix = concern.trouble.cause
+    var news = alarm(concern, concern, concern)
+    news.open += (11...30).map { .sample($0) }
+    news.incidents = (40...99).map { .sample($0, endIndex: 100) }
+    let odd = try request(news, to: "http://h/t")
+    let plain = try request(alarm(.sample(10)), to: "http://h/t")
     #expect(odd.headers == plain.headers)
     let options = odd.curlConfiguration.split(whereSeparator: \.isNewline)
     #expect(options.count == odd.headers.count + 2)
     let body = try #require(odd.body)
     #expect(isPrintable(body["title"].text) && body["title"].text.contains("{{.id}}"))
     let lines = body["message"].text.split(separator: "\n").map(String.init)
-    #expect(lines.count == 5 && lines.allSatisfy(isPrintable))
-    #expect(body["message"].text.utf8.count < 4096)
+    #expect(lines.count == 8 && lines.allSatisfy(isPrintable))
+    #expect(body["text"].text.utf8.count < 4096 && !body["text"].text.contains("<!"))
+    #expect(body["content"].text.unicodeScalars.count <= 2000)
   }
 
-  @Test("Alertmanager gets one alert that fires, and is resolved; a past incident fires, too")
+  @Test("A title has the name, the impact and the cause without a log line; an outage is urgent")
+  func title() throws {
+    var concern = Concern.sample(10, impact: .api)
+    concern.trouble.cause = "kube-apiserver on n1: E0105 writers.go:123] Unhandled Error"
+    var news = alarm(concern)
+    news.starved = ["n1"]
+    let outage = try request(news, to: "http://h/t")
+    #expect(
+      outage.body?["title"].text
+        == "home: no Kubernetes API: kube-apiserver on n1; the processors of n1 are starved")
+    #expect(outage.body?["message"].text.contains("Unhandled Error") == true)
+    #expect(outage.headers.contains("X-Priority: urgent"))
+    #expect(try request(alarm(.sample(10)), to: "http://h/t").headers.contains("X-Priority: high"))
+    #expect(ProcessorPressure.isStarved("some avg10=1.00 avg60=91.50\nfull avg60=0.00"))
+    #expect(!ProcessorPressure.isStarved("some avg10=99.00 avg60=12.00"))
+  }
+
+  @Test("Alertmanager's alerts follow the set, and a missed incident fires, too")
   func alertmanager() throws {
-    let ended = IncidentNews.sample(10, lasting: 90, endIndex: 20)
-    let alerts = try [.began(.sample(10)), .ended(ended), .passed(ended)].map { news in
-      try #require(try request(news, to: "http://h:9093/am/api/v2/alerts").body?.elements.first)
+    var firing: Set<String> = []
+    func send(_ news: OwnerMessage.News) throws -> Set<String> {
+      let body = try request(news, to: "http://h:9093/am/api/v2/alerts").body
+      for alert in try #require(body).elements {
+        let labels = alert["labels"]
+        let name = "\(labels["alertname"].text) \(labels["severity"].text)"
+        if alert["endsAt"].text > now.rfc3339 { firing.insert(name) } else { firing.remove(name) }
+      }
+      return firing
     }
-    #expect(alerts.allSatisfy { $0["labels"] == alerts[0]["labels"] })
-    #expect(alerts[0]["labels"]["incident"].text == "10")
-    #expect(alerts.map { $0["endsAt"].text > now.rfc3339 } == [true, false, true])
+    let lack = Concern.sample(0, impact: .quorum)
+    #expect(try send(.init(.noQuorum, new: [lack], open: [lack])) == ["MusterNoQuorum critical"])
+    #expect(try send(alarm(.sample(10))) == ["MusterIncident warning"])
+    #expect(try send(alarm(.sample(10, impact: .writes))) == ["MusterIncident critical"])
+    var end = OwnerMessage.News(.ended)
+    end.incidents = [.sample(10, endIndex: 20)]
+    #expect(try send(end).isEmpty)
+    end.missed = [10]
+    #expect(try send(end).count == 1)
   }
 
-  @Test("No message gives a lower bound of the beginning as a fact")
+  @Test("No message gives an upper bound of a duration as a fact")
   func unknownBeginning() throws {
-    var open = IncidentNews.sample(10)
-    var ended = IncidentNews.sample(10, lasting: 90, endIndex: 20)
-    open.isBeginningExact = false
-    ended.isBeginningExact = false
-    let bound = open.began.rfc3339
-    for news: OwnerMessage.News in [.began(open), .ended(ended), .passed(ended)] {
-      let text = OwnerMessage(news, cluster: "c", sender: "n1").text
-      #expect(text.contains("an unknown time after \(bound)") && !text.contains("90s"))
-      let alert = try request(news, to: "http://h/api/v2/alerts").body?.elements.first
-      #expect(try #require(alert)["startsAt"].text > bound)
-    }
+    var news = OwnerMessage.News(.ended)
+    news.incidents = [.sample(10, endIndex: 20)]
+    news.incidents[0].isBeginningExact = false
+    #expect(try request(news, to: "http://h/t").body?["message"].text.contains("up to") == true)
   }
 
   @Test("Only a final status of 2xx counts as delivered")

@@ -1,4 +1,4 @@
-"""A bad night: each fault is one message to the owner and one row of `muster incidents`."""
+"""A bad night: each fault is an alarm, an all-clear, and one row of `muster incidents`."""
 
 import contextlib
 import json
@@ -53,11 +53,12 @@ class Fault:
     def judge(self) -> None:
         print(self.what)
         require(f"it is one row, with {self.cause!r}", [self.cause in row["cause"] for row in self.rows] == [True])
-        require("it is one message, and one for its end", len(self.messages) == 2)
-        row, (alarm, end) = self.rows[0], self.messages
+        row, (alarm, *later, end) = self.rows[0], self.messages
+        require("at most two more alarms tell what follows from it", len(later) <= 2)
+        require("only the last message is an all-clear", not any("is over" in each["title"] for each in later))
         require_in_time("from status to the message", alarm["time"] - self.shown, MESSAGE_LIMIT)
-        require("the first says what to type", "To fix it: " in alarm["message"] or "the way back" in alarm["message"])
-        require("the second names the row", end["title"].startswith(f"Incident {row['id']} is over"))
+        require("the first says what to type", "To fix it: " in alarm["message"])
+        require("the last names the row", f"muster incidents {row['id']}" in end["message"])
         began, ended = (datetime.fromisoformat(row[key]).timestamp() for key in ("began", "ended"))
         require_in_time("between the fault and the row's beginning", abs(began - self.caused), TIME_LIMIT)
         require("the row ends with the repair", self.mended - TIME_LIMIT <= ended <= self.whole + TIME_LIMIT)
@@ -130,7 +131,7 @@ def test_night(cluster: Cluster, install: Callable[..., str]) -> None:
         leader.shell(f"mkdir -p {TARGET}; mount -t tmpfs -o size=200m target {TARGET}")
         cluster.type(leader, f"muster set backup.to={TARGET}")
         cluster.type(n1, f"muster set notify.to={ntfy.TOPIC}")
-        require("ntfy shows the test", [each["title"] for each in ntfy.messages()] == ["A test from muster"])
+        require("ntfy shows the test", [each["title"] for each in ntfy.messages()] == ["muster: a test message"])
 
         try:
             night.play("a backup fails, since its target is full", full_target(leader), "backup of", "no space")

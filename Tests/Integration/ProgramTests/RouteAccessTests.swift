@@ -19,7 +19,7 @@ extension Program {
     ])
     private static let ofWorker = ofAnyKey.union([
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
-      "certificate", "skew", "alerts", "ca",
+      "certificate", "skew", "alerts", "ca", "stops",
       "nodeSettings", "settingFile", "tarball", "policyRules", "ranges", "probePeer", "volumePlace",
       "tool", "comeback", "grants", "withdrawPods", "depart", "keepBackupKey",
     ])

@@ -96,7 +96,6 @@ private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }
     #expect(try night.rows(at: 200).isEmpty && night.rows(at: 300).count == 1)
     let incident = try #require(try night.log.history.incidents().first)
     #expect(incident.remainingSymptom == "web is pending")
-    #expect(incident.isAbating(at: night.time(200)) && !incident.isAbating(at: night.time(300)))
   }
 
   @Test("Alerts of a machine that starts again belong to its incident, but those of others do not")

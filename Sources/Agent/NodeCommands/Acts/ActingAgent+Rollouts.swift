@@ -36,7 +36,7 @@ extension ActingAgent: RolloutAccess {
 
   func prepareFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
     var notes = try await TargetCheck(access).check(plan, in: cluster)
-    notes += try await ReceiverCheck(access).check(plan)
+    notes += try await ReceiverCheck(access).check(plan, in: cluster)
     return notes + (try await AddOnEnabler(agent).prepare(plan, in: cluster))
   }
 

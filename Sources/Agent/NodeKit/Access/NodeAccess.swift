@@ -43,6 +43,8 @@ package protocol NodeAccess: Sendable {
   var caller: any StreamingCaller { get }
   /// Returns whether this control-plane node misses the heartbeats of a member.
   func missesHeartbeats(of member: NodeID) -> Bool
+  /// The names of the nodes that have told this server that they stop in order.
+  var stoppedNodes: [String] { get }
 
   /// Appends an event. It outlasts a change of the leader.
   func append(_ event: SetupEvent, actor: String, reason: String) async throws

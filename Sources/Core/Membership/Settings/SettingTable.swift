@@ -140,12 +140,17 @@ package struct SettingTable: Sendable {
 
   // MARK: Notifications
 
+  package let clusterName = SettingRow(
+    "cluster-name",
+    .word("a name of up to 40 letters, digits and . _ -", with: "._-") { $0.count <= 40 },
+    since: "0.8.0", help: "the cluster's name in messages and in new kubeconfigs",
+    page: "Tasks/Notifications.md")
   package let notifyURL = SettingRow(
     "notify.to", .secretURL, help: "where messages about incidents go",
     page: "Tasks/Notifications.md")
   package let pingURL = SettingRow(
     "notify.ping", .secretURL,
-    help: "what muster calls each minute while the cluster is healthy",
+    help: "what muster calls each minute while the cluster works",
     page: "Tasks/Notifications.md")
 
   // MARK: What other commands set

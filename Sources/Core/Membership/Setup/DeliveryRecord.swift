@@ -1,4 +1,4 @@
-/// What one channel has told the cluster's owner about incidents. A new leader goes on from there.
+/// What one channel has told the cluster's owner about trouble. All servers go on from there.
 package struct DeliveryRecord: Hashable, Sendable {
   /// A way to the owner.
   package enum Channel: String, CaseIterable, Sendable {
@@ -11,7 +11,7 @@ package struct DeliveryRecord: Hashable, Sendable {
   package var channel: Channel
   /// No incident that has ended up to this index needs a message.
   package var through: UInt64
-  /// The ids of the incidents whose beginning was delivered, and whose end was not. Sorted.
+  /// The troubles that the owner knows as open, by their first events; 0 is a lost quorum. Sorted.
   package var open: [UInt64]
 
   package init(_ channel: Channel, through: UInt64, open: [UInt64] = []) {

@@ -57,7 +57,9 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
 
   /// Whether it has to wait for the first settings, which a cluster without Kubernetes never gets.
   package var needsKubernetes: Bool {
-    task != .set || changes.isEmpty || !changes.allSatisfy { SettingKey.isReceiver($0.key) }
+    let name = SettingTable.rows.clusterName.name
+    return task != .set || changes.isEmpty
+      || !changes.allSatisfy { SettingKey.isReceiver($0.key) || $0.key == name }
   }
 }
 

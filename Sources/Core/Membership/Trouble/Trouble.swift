@@ -29,6 +29,9 @@ package struct Trouble: Hashable, Sendable {
   /// A node has announced that it stops, which is no failure. The name sorts before `server` and
   /// `worker`, so the log has it before the absence that it excuses.
   package static let away: String = "away"
+  /// An Ingress or a LoadBalancer has lost all its ready pods, or was deleted.
+  package static let site: String = "site"
+  package static let siteDeleted: String = "site-deleted"
   /// There is a leader, but the datastore takes no writes.
   package static let writes: String = "writes"
   /// A note: the node ran without a leader.
@@ -87,6 +90,13 @@ package struct Trouble: Hashable, Sendable {
   package var isNote: Bool {
     [Self.noLeader, Self.stoppedLast, Self.stopped, Self.crashed].contains(key.condition)
       || [Self.clockJumped, Self.clockSetBack].contains(key.condition)
+  }
+
+  /// Whether it says that a machine does not respond.
+  package var isSilence: Bool { key.condition == Self.worker || fitness == .silent }
+
+  package var isAboutBackups: Bool {
+    key.condition.hasPrefix("backup") || key.condition == "scheduled-backup"
   }
 
   /// Whether nobody meant it to happen.

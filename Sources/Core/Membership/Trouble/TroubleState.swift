@@ -39,7 +39,8 @@ package struct TroubleState: Hashable, Sendable {
   /// Planned work has as many again.
   package static let subjectLimit: Int = 10
   package static let keyLimit: Int = 50
-  private static let window = Duration.seconds(3600)
+  /// That hour.
+  package static let window: Duration = .seconds(3600)
 
   /// In the order of the log.
   package private(set) var open: [OpenTrouble]
@@ -52,6 +53,11 @@ package struct TroubleState: Hashable, Sendable {
   }
 
   package subscript(key: Trouble.Key) -> OpenTrouble? { open.first { $0.trouble.key == key } }
+
+  /// Returns how often some keys have failed in the hour before the newest occurrence.
+  package func failures(where matches: (Trouble.Key) -> Bool) -> Int {
+    recent.count { $0.isNewFailure && matches($0.key) }
+  }
 
   mutating func apply(_ event: TroubleEvent, at index: UInt64, time: Timestamp) {
     let key = event.trouble.key

@@ -18,6 +18,8 @@ extension Trouble {
     self.init(
       key, node: alert.node.flatMap { NodeID($0) } ?? cluster.node(named: key.subject)?.id,
       cause: Self.recordable(alert.text), fix: Self.recordable(alert.fix), since: since)
+    // Its text has that condition, but a message or a row may show the fix alone.
+    if alert.isOne(of: .fence) { fix = "only if that machine is off: \(fix)" }
     // A node must not speak in the place of the leader, or of another node's notes.
     if isNote || [Self.server, Self.worker, Self.writes].contains(key.condition) {
       self.key.condition = alert.kind
@@ -27,9 +29,11 @@ extension Trouble {
   /// Creates the trouble of a control-plane node that is not fit.
   package init(of node: NodeID, in cluster: Cluster, _ fitness: Fitness, since: Timestamp) {
     let name = cluster.name(of: node)
+    let replacement = "muster join with --replace \(name) on the machine that takes its place"
     self.init(
       Key(Self.server, of: name), node: node, cause: "\(name) \(fitness.problem ?? "is not fit")",
-      fix: fitness == .silent ? Self.fix(forSilent: name) : "on \(name): muster doctor",
+      fix: fitness == .silent
+        ? Self.fix(forSilent: name, else: replacement) : "on \(name): muster doctor",
       since: since, fitness: fitness)
   }
 
@@ -37,11 +41,12 @@ extension Trouble {
   package init(ofSilent worker: Member, since: Timestamp) {
     self.init(
       Key(Self.worker, of: worker.name), node: worker.id, cause: "\(worker.name) is out of contact",
-      fix: Self.fix(forSilent: worker.name), since: since)
+      fix: Self.fix(forSilent: worker.name, else: "muster remove-node \(worker.name)"), since: since
+    )
   }
 
-  private static func fix(forSilent name: String) -> String {
-    "start \(name) again; if it is gone for good: muster remove-node \(name)"
+  private static func fix(forSilent name: String, else command: String) -> String {
+    "start \(name) again; if it is gone for good: \(command)"
   }
 
   /// Returns a text as one line of limited length, without credentials.

@@ -159,6 +159,9 @@ extension Sign {
     switch condition {
     case Trouble.server: "a server less"
     case Trouble.worker: "a worker less"
+    case Trouble.site: "a site is down"
+    case Trouble.siteDeleted: "a site less"
+    case "api": "no Kubernetes API"
     case Trouble.many: "many alerts"
     default: isAboutBackups ? "backups fail" : "alert: \(condition)"
     }

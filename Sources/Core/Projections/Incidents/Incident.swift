@@ -1,5 +1,5 @@
 package import Basics
-import Membership
+package import Membership
 
 /// One cause of trouble with all its symptoms, from the first sign to the end of the last one.
 package struct Incident: Hashable, Sendable, Identifiable {
@@ -81,9 +81,9 @@ package struct Incident: Hashable, Sendable, Identifiable {
     return signs.allSatisfy { $0.isPlanned || $0.end?.time ?? now <= end + Sign.aftermath }
   }
 
-  /// Returns whether it is still open although its cause has just ended.
-  package func isAbating(at now: Timestamp) -> Bool {
-    ended == nil && Self.end(of: causes).map { now <= $0 + Sign.aftermath } == true
+  /// Its troubles, by the indexes of their first events.
+  package var troubles: [UInt64: Trouble] {
+    Dictionary(signs.map { ($0.index, $0.trouble) }) { first, _ in first }
   }
 
   /// What the cluster lacked, the worst first.

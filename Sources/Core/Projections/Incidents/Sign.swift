@@ -53,10 +53,8 @@ struct Sign: Hashable, Sendable {
     [Trouble.crashed, Trouble.clockJumped].contains(condition) || type == .clusterRecovered
   }
 
-  /// Whether it says that a machine does not respond.
-  var isSilence: Bool { condition == Trouble.worker || trouble.fitness == .silent }
-
-  var isAboutBackups: Bool { condition.hasPrefix("backup") || condition == "scheduled-backup" }
+  var isSilence: Bool { trouble.isSilence }
+  var isAboutBackups: Bool { trouble.isAboutBackups }
 
   /// Whether it is an alert that a machine's stop or start can cause.
   var isSideEffect: Bool { kind == .alert && !isAboutBackups && !isAboutMessages }

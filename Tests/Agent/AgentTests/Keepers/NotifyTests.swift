@@ -29,7 +29,7 @@ struct NotifyTests {
       node.setIncident(hasEnded: true)
       answer("HTTP/1.1 429 No\r\nRetry-After: 120\r\n\r\nnot for the-topic", on: node)
       let bench = bench(node)
-      await bench.pass(.seconds(50))
+      await bench.pass(.seconds(80))
       #expect(bench.alerts == [])
       node.applied.advance(to: 99)
       await bench.pass(.seconds(50))
@@ -55,23 +55,23 @@ struct NotifyTests {
       node.setIncident(hasEnded: true)
       node.machine.facts.withLock { $0["curl says"] = "Could not resolve host: receiver.test" }
       let bench = bench(node)
-      await bench.pass(.seconds(70))
+      await bench.pass(.seconds(100))
       #expect(bench.alerts.count == 1 && bench.alerts[0].hasSuffix("resolve host: ***"))
     }
   }
 
-  @Test("A new leader sends at once what is due, and nothing that the log has as delivered")
+  @Test("A follower sends after the leader's turn, and nothing that the log has as delivered")
   func takeover() async throws {
     try await FakeNode.with { node in
       node.set("notify.to", url: Self.url)
       node.setIncident(hasEnded: false)
       node.owner.withLock { $0.isLeading = false }
       let first = bench(node)
-      await first.pass(.seconds(60))
+      await first.pass(.seconds(55))
       #expect(attempts(node) == 0)
-      node.owner.withLock { $0.isLeading = true }
-      await first.pass(.seconds(5))
+      await first.pass(.seconds(10))
       #expect(attempts(node) == 1)
+      node.owner.withLock { $0.isLeading = true }
 
       let second = bench(node)
       await second.pass(.seconds(300))
@@ -111,6 +111,19 @@ struct NotifyTests {
       #expect(attempts(node) == messages)
       await bench.pass(.seconds(900))
       #expect(attempts(node) == messages)
+      node.owner.withLock { $0.hasQuorum = true }
+      await bench.pass(.seconds(60))
+      #expect(attempts(node) == 2 * messages, "an alarm gets its all-clear")
+    }
+  }
+
+  @Test("With messages, only an outage stops the pings", arguments: ["worker", "writes", "notify"])
+  func pingBesideMessages(condition: String) async throws {
+    try await FakeNode.with { node in
+      for key in ["notify.to", "notify.ping"] { node.set(key, url: Self.url) }
+      node.setIncident(hasEnded: false, condition: condition)
+      await bench(node).pass(.seconds(20))
+      #expect(attempts(node) == (condition == "worker" ? 1 : 0))
     }
   }
 

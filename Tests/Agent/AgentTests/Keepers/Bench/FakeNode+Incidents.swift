@@ -7,6 +7,8 @@ import Platform
 /// The incidents of a `FakeNode`, and the ways to its owner.
 struct FakeOwner {
   var incidents: [IncidentNews] = []
+  var troubles = TroubleState()
+  var stopped: [String] = []
   var hasQuorum = true
   var isLeading = true
   var hooksStart: UInt64?
@@ -22,10 +24,13 @@ extension FakeNode {
     }
   }
 
+  var stoppedNodes: [String] { owner.value.stopped }
   var hooksStart: UInt64? { owner.value.hooksStart }
   func hasQuorum() -> Bool { owner.value.hasQuorum }
   func makeIncidentFeed() -> any IncidentFeed { Feed(node: self) }
-  func runIncidentHook(_ message: OwnerMessage) throws { try machine.work("hook \(message.state)") }
+  func runIncidentHook(_ message: OwnerMessage) throws {
+    try machine.work("hook \(message.news.state)")
+  }
 
   /// Gives a setting a URL.
   func set(_ key: String, url: String, at index: UInt64 = 1) {
@@ -36,9 +41,13 @@ extension FakeNode {
 
   /// Makes incident 10 the only one.
   func setIncident(hasEnded: Bool, condition: String = "server") {
-    var incident = IncidentNews(id: 10, began: BenchClock.start, impact: "none", cause: "n2 is off")
-    incident.condition = condition
-    if hasEnded { incident.end = .init(index: 20, time: incident.began + .seconds(99), reason: "") }
-    owner.withLock { $0.incidents = [incident] }
+    let trouble = Trouble(.init(condition, of: "n2"), cause: "n2 is off", since: BenchClock.start)
+    var incident = IncidentNews(id: 10, impact: "none", cause: trouble.cause)
+    incident.troubles = [10: trouble.key]
+    incident.endIndex = hasEnded ? 20 : nil
+    owner.withLock {
+      $0.incidents = [incident]
+      $0.troubles = TroubleState(open: hasEnded ? [] : [OpenTrouble(trouble, at: 10)])
+    }
   }
 }

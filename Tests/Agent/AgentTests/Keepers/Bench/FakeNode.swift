@@ -83,6 +83,7 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   func cluster() async -> Cluster {
     var cluster = await log.cluster()
     cluster.setup = setup.value
+    cluster.troubles = owner.value.troubles
     return cluster
   }
 
