@@ -41,6 +41,7 @@ package struct LoadBalancerController: Controller {
     given = given.filter { list[$0.key] != nil }
     rivalries = rivalries.filter { list[$0.key] != nil }
     let services = ranked.filter { !yields($0, &pass) }
+    Service.closeNodePorts(of: services, &pass)
     guard let homes = homes(of: services, &pass), let nodes = pass.list(Node.all) else { return }
     let excluded = Set(
       nodes.unsorted.filter { $0.metadata.labels[Self.exclusionLabel] != nil }.map(\.fullName))

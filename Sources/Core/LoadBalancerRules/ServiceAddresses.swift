@@ -54,7 +54,7 @@ struct ServiceAddresses: Sendable {
     }
     let choosy = byAge.filter { !$0.requests(in: pool).isEmpty }
     for service in choosy + byAge { take(from: pool, for: service, isUsable) }
-    for service in services where addresses[service.fullName] == nil {
+    for service in services where addresses[service.fullName] == nil && !service.families.isEmpty {
       let namesAddress = service.spec.loadBalancerIP != nil || !service.requests(in: pool).isEmpty
       problems[service.fullName] =
         namesAddress
@@ -89,8 +89,8 @@ struct ServiceAddresses: Sendable {
 
   private mutating func noteMissingFamily(of service: Service) {
     let own = addresses[service.fullName] ?? []
-    guard service.spec.ipFamilyPolicy == "RequireDualStack", let first = own.first,
-      own.allSatisfy({ $0.isIPv6 == first.isIPv6 })
+    guard service.spec.ipFamilyPolicy == "RequireDualStack", service.families.count == 2,
+      let first = own.first, own.allSatisfy({ $0.isIPv6 == first.isIPv6 })
     else { return }
     let family = first.isIPv6 ? "IPv4" : "IPv6"
     problems[service.fullName] = "has no \(family) address: no pool has a free one"
@@ -207,8 +207,8 @@ extension Service {
     Set(spec.ports.map { "\($0.protocol ?? "TCP")/\($0.port ?? 0)" })
   }
 
-  /// For each of its families, whether that is IPv6.
+  /// For each of its families that may have clients, whether that is IPv6.
   fileprivate var families: [Bool] {
-    spec.ipFamilies.isEmpty ? [false] : spec.ipFamilies.map { $0 == "IPv6" }
+    (spec.ipFamilies.isEmpty ? [false] : spec.ipFamilies.map { $0 == "IPv6" }).filter(admitsClients)
   }
 }

@@ -43,6 +43,11 @@ package struct NetworkRequirements: Sendable {
       ranges, alwaysTunnels: settings[AddOn.network.rawValue] == AddOn.alwaysTunnel,
       plugins: try await NetworkPlugins.of(programDirectory, isManaged: isManaged))
     spec.services = settings[SettingKey.serviceRange].flatMap(AddressRange.list) ?? []
+    if SettingTable.rows.podFirewall.value(in: settings) {
+      spec.firewall = PodFirewall(
+        services: spec.services,
+        allowed: SettingTable.rows.podFirewallExceptions.value(in: settings))
+    }
     spec.hasPolicies = hasPolicies
     spec.hasProbes = hasProbes
     spec.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }

@@ -89,6 +89,8 @@ package struct NetworkLayout: Equatable, Sendable {
   let host: Host
   /// The device that has `host`. Behind NAT none has, and packets arrive at another address.
   var uplink: String?
+  /// Nil if every machine may reach the pods.
+  var firewall: PodFirewall?
   private let link: AddressRange
   private let alwaysTunnels: Bool
 
@@ -184,7 +186,29 @@ package struct NetworkLayout: Equatable, Sendable {
       // A pod's packets would have a member's address there.
       ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),
       ("translated", "nat hook postrouting priority 101", masquerade),
+      // Before kube-proxy masquerades.
+      ("identified", "nat hook postrouting priority 99", identification),
+      // After connection tracking, and before a published port becomes a pod's.
+      ("guarded", "filter hook prerouting priority -150", firewall?.rules(for: self) ?? []),
     ]
+  }
+
+  /// Gives the node's own packets to the pods of peers the address by which peers know it. The
+  /// kernel may choose another address of the link, which their firewalls would drop.
+  private var identification: [String] {
+    guard uplink != nil, let family = ranges.whole.firstIndex(where: { $0.isIPv6 == host.isIPv6 })
+    else { return [] }
+    let ip = host.isIPv6 ? "ip6" : "ip"
+    let pods = ranges.whole[family]
+    let direct =
+      "oifname != \"\(Self.device)\" \(ip) daddr \(pods) \(ip) daddr != \(ranges[number][family])"
+    let sources = [
+      // kube-proxy marks what it would masquerade, and then removes the mark.
+      "meta mark & 0x4000 != 0 meta mark set meta mark ^ 0x4000",
+      // The machine's own packets have arrived at no device.
+      "meta iif 0 \(ip) saddr != \(host) \(ip) saddr != \(pods)",
+    ]
+    return sources.map { "\(direct) \($0) snat \(ip) to \(host) fully-random" }
   }
 
   /// Replaces the table in one transaction.

@@ -11,6 +11,7 @@ import Platform
 package struct NetworkSpec: Equatable, Sendable {
   package var ranges: PodRanges
   package var services: [AddressRange] = []
+  package var firewall: PodFirewall?
   package var alwaysTunnels: Bool
   package var plugins: NetworkPlugins
   /// The settings `network-policy`, `probes` and `pod-mtu`.
@@ -142,6 +143,7 @@ package struct NodeNetwork: Sendable {
     try save()
     let link = try await KernelNetwork.link(with: new.host)
     new.uplink = link?.ifname
+    new.firewall = spec.firewall
     let isNew = new != layout
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)

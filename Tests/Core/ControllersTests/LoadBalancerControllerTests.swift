@@ -5,6 +5,7 @@ import Controllers
 import FakeKubernetes
 import KubernetesObjects
 import Membership
+import PlainText
 import Platform
 import Projections
 import Testing
@@ -65,6 +66,30 @@ extension ControllerCase {
     #expect(count == 4)
     bench.api.set(.unreachable, for: "")
     try await bench.wait(for: "the holders to be left alone") { count == nil }
+  }
+
+  @Test("A Service with source ranges gets no NodePort, and no address of a family without a range")
+  func sourceRanges() async throws {
+    bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.204,fd00::200-fd00::204"
+    let port: JSONValue = ["name": "db", "port": 5432, "targetPort": "sql"]
+    let open = port.merged(with: ["nodePort": 30432])
+    for (name, ranges) in [("open", []), ("closed", ["10.1.0.0/16"])] as [(String, JSONValue)] {
+      var service = Manifest<Kinds.Service>(named: name, in: "shop")
+      service.body["spec"] = [
+        "type": "LoadBalancer", "ipFamilies": ["IPv4", "IPv6"], "ports": [open],
+        "ipFamilyPolicy": "RequireDualStack", "loadBalancerSourceRanges": ranges,
+      ]
+      try bench.api.put(service)
+    }
+    bench.start()
+    try await bench.settle()
+    let bodies = ["shop/open", "shop/closed"].compactMap {
+      bench.api[Manifest<Kinds.Service>.self, $0]?.body
+    }
+    #expect(bodies.map { $0["spec"]["ports"] } == [[open], [port]])
+    #expect(bodies.map { $0["spec"]["allocateLoadBalancerNodePorts"] } == [.null, false])
+    #expect(bodies.map { $0["status"]["loadBalancer"]["ingress"].elements.count } == [2, 1])
+    #expect(bench.alerts == [])
   }
 
   @Test("A Service is left to another load balancer for as long as that insists on its address")

@@ -50,6 +50,25 @@ import Testing
     #expect(entries.contains(.forwarding(mac: peer.mac, to: peer.host)))
   }
 
+  @Test("The firewall admits peers, pods and named networks before it drops, in both families")
+  func firewall() throws {
+    var own = try layout(nodes[0], "10.244.0.0/16,fd00:10:244::/56")
+    var rules: [String] { own.chains.first { $0.name == "guarded" }?.rules ?? [] }
+    #expect(rules.isEmpty)
+    let services = try #require(AddressRange.list("10.96.0.0/16,fd00:10:96::/112"))
+    let allowed = try #require(AddressRange.list("192.168.1.0/24"))
+    own.firewall = PodFirewall(services: services, allowed: allowed)
+    let accepted = rules.prefix { $0.hasSuffix(" accept") }
+    for source in ["ip saddr @members", "ip saddr 192.168.1.0/24", "ip6 saddr fd00:10:244::/56"] {
+      #expect(accepted.contains(source + " accept"))
+    }
+    #expect(
+      rules.dropFirst(accepted.count).map { $0.replacing(" counter drop", with: "") } == [
+        "ip daddr 10.244.0.0/16", "ip6 daddr fd00:10:244::/56", "ip daddr 10.96.0.0/16",
+        "ip6 daddr fd00:10:96::/112",
+      ])
+  }
+
   @Test("What is replaced is never deleted, and a neighbour comes before its route")
   func commands() throws {
     var moved = nodes[1]

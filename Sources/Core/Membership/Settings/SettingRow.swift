@@ -55,6 +55,9 @@ package struct SettingRow<Value>: Sendable, UntypedRow {
 
   /// The key in commands and in the log.
   package var name: String { definition.name }
+
+  /// Returns its value among the settings of a component.
+  package func value(in settings: [String: String]) -> Value { read(settings[name]) }
 }
 
 private protocol UntypedRow {

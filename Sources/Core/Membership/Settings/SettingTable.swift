@@ -19,6 +19,12 @@ package struct SettingTable: Sendable {
     "network-policy", .onOff, default: "on", restarts: [.kubelet],
     help: "whether muster's network enforces NetworkPolicies",
     page: "Tasks/NetworkPolicy.md")
+  package let podFirewall = SettingRow(
+    "pod-firewall", .onOff, default: "on", restarts: [.kubelet], since: "0.8.0",
+    help: "whether other machines reach pods only at published ports", page: "Tasks/Security.md")
+  package let podFirewallExceptions = SettingRow(
+    "pod-firewall.allow", .networks, restarts: [.kubelet], since: "0.8.0",
+    help: "the networks that reach pods and ClusterIPs all the same", page: "Tasks/Security.md")
   package let cniPlugins = SettingRow(
     "cni-plugins", .archive(madeBy: "muster enable cni-plugins"), restarts: [.containerd],
     help: "the standard CNI plugins, for other networks", page: "Tasks/AddOns.md")
@@ -38,7 +44,7 @@ package struct SettingTable: Sendable {
     "ingress", .onOff, default: "off", help: "whether Traefik serves Ingresses",
     page: "Tasks/Ingress.md")
   package let ingressNodes = SettingRow(
-    "ingress.nodes", .nodeNames, help: "the only nodes that run the ingress",
+    "ingress.nodes", .nodeNames, help: "the nodes that run the ingress, in place of the servers",
     page: "Tasks/Ingress.md")
   package let ingressGuard = SettingRow(
     "ingress.guard", .onOff, default: "on",

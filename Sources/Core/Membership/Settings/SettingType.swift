@@ -194,6 +194,16 @@ extension SettingType<[AddressRange]> {
     }
     return Self(syntax: syntax) { $0.flatMap(AddressRange.list) ?? [] }
   }
+
+  /// Any number of ranges.
+  static var networks: Self {
+    let syntax = SettingSyntax(summary: "a list of ranges", normalized: compactList) { key, value in
+      let parts = value.split(separator: ",", omittingEmptySubsequences: false)
+      return parts.allSatisfy { AddressRange($0) != nil }
+        ? nil : "\(key) is a list like 192.168.1.0/24,10.8.0.5/32, not \(quoted(value))"
+    }
+    return Self(syntax: syntax) { $0?.split(separator: ",").compactMap { AddressRange($0) } ?? [] }
+  }
 }
 
 extension SettingType<ProgramSet?> {

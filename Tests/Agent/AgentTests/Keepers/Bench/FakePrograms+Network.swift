@@ -81,7 +81,8 @@ extension FakePrograms {
     }
     guard words.contains("--json") else { return table }
     let items = table.split(separator: "\n").compactMap { line -> String? in
-      if line.contains("dport") || line.contains("masquerade") { return #"{"rule": {}}"# }
+      let actions = [" accept", " drop", " notrack", " fully-random"]
+      if actions.contains(where: line.hasSuffix) { return #"{"rule": {}}"# }
       guard line.hasPrefix("add element") else { return nil }
       return #"{"set": {"elem": ["\#(line.split(separator: " ")[6])"]}}"#
     }

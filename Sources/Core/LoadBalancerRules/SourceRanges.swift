@@ -1,0 +1,33 @@
+// kube-proxy applies `loadBalancerSourceRanges` neither to a NodePort, nor to an address of a
+// family that has no range. So a Service with ranges gets neither.
+
+import ControllerKit
+import KubernetesObjects
+import Membership
+import PlainText
+
+extension Service {
+  private var sourceRanges: [String] { spec.loadBalancerSourceRanges ?? [] }
+
+  /// Returns whether some client of a family may connect.
+  func admitsClients(ofIPv6 isIPv6: Bool) -> Bool {
+    sourceRanges.isEmpty || sourceRanges.contains { $0.contains(":") == isIPv6 }
+  }
+
+  /// Takes the NodePorts from those Services that have ranges.
+  static func closeNodePorts(of services: [Service], _ pass: inout ControllerPass) {
+    let restricted = services.filter { !$0.sourceRanges.isEmpty }
+    // An update replaces the list of ports, so it needs all their fields.
+    let query = ObjectQuery<Manifest<Kinds.Service>>(fields: ["spec.type": "LoadBalancer"])
+    guard !restricted.isEmpty, let manifests = pass.list(query) else { return }
+    for manifest in restricted.compactMap({ manifests[$0.fullName] }) {
+      let ports = manifest.body["spec"]["ports"].elements
+      guard ports.contains(where: { $0["nodePort"] != .null }) else { continue }
+      pass.update(manifest, to: "close the NodePorts of the Service \(manifest.fullName)") {
+        $0.body["spec"]["allocateLoadBalancerNodePorts"] = false
+        $0.body["spec"]["ports"] = .array(
+          ports.map { JSONValue(fields: $0.fields.filter { $0.key != "nodePort" }) })
+      }
+    }
+  }
+}
