@@ -67,7 +67,7 @@ struct ComponentFiles: Sendable {
     case .serviceAccountPublicKey: return try root().serviceAccountKey().publicKey
     case .certificate(let kind): return try await certificate(kind, old: old)
     case .kubeconfig(let component): return kubeconfig(component)
-    case .kubeletConfiguration: return kubeletConfiguration
+    case .kubeletConfiguration: return try kubeletConfiguration()
     case .encryption:
       return try SettingFiles(directory, as: node.role).encryptionConfiguration(plan.settings)
     case .authentication: return HardeningProfile.authentication
@@ -157,7 +157,7 @@ struct ComponentFiles: Sendable {
       ], user: user)
   }
 
-  private var kubeletConfiguration: String {
+  private func kubeletConfiguration() throws -> String {
     let own = plan.files.first { $0 == .resolver || $0 == .filteredResolver }
     let resolver = own.map(path) ?? plan.machine.upstreamFile
     return """
@@ -179,8 +179,21 @@ struct ComponentFiles: Sendable {
       cgroupDriver: \(plan.machine.usesSystemdCgroups ? "systemd" : "cgroupfs")
       failSwapOn: false
       failCgroupV1: false
-      \(plan.isHardened ? HardeningProfile.kubelet(for: plan.machine.kubeletRole ?? node.role) : "")
+      \(try kubeletSafeguards())
       """
+  }
+
+  private func kubeletSafeguards() throws -> String {
+    var lines = ""
+    if plan.isHardened {
+      lines += HardeningProfile.kubelet(
+        for: plan.machine.kubeletRole ?? node.role,
+        endsPods: !SettingTable.rows.rebootKeepsPods.value(in: plan.settings))
+    }
+    if SettingTable.rows.limitProcesses.value(in: plan.settings) {
+      lines += "podPidsLimit: \(try ProcessLimit.ofPod())\n"
+    }
+    return lines
   }
 }
 

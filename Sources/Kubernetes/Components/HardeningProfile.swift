@@ -44,10 +44,11 @@ enum HardeningProfile {
     """
 
   /// Returns the lines for the kubelet's configuration.
-  static func kubelet(for role: NodeRole) -> String {
+  /// - Parameter endsPods: whether the kubelet ends the pods at a shutdown, which is for good.
+  static func kubelet(for role: NodeRole, endsPods: Bool) -> String {
     // The control plane runs beside the pods, not as one of them.
     let reserved = min(1024, ProcessInfo.processInfo.physicalMemory >> 22)
-    return "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s\n"
+    return (endsPods ? "shutdownGracePeriod: 30s\nshutdownGracePeriodCriticalPods: 10s\n" : "")
       + (role == .worker ? "" : "kubeReserved: {memory: \(reserved)Mi}\n")
   }
 }

@@ -41,12 +41,8 @@ package enum PodRemoval {
       }
       var failure: (any Error)?
       if hasRuntime, try await ownsRuntime(directory) {
-        var programs = directory.managedPrograms
-        do { programs = try directory.programDirectory } catch { warn("\(error)") }
-        let runc = programs.map { $0 + "/runc" } ?? "runc"
-        let root = OwnRuntime.runcRoot + "/k8s.io"
         do {
-          try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
+          try await endContainers(in: directory, longestGrace: longestGrace, warn: warn)
           await remove("the pods' addresses") { try await NodeNetwork.releaseAddresses(directory) }
         } catch { failure = error }
         await remove("the runtime", removeRuntime)
@@ -68,6 +64,18 @@ package enum PodRemoval {
       }
       if let failure { throw Failure("not all pods are stopped: \(failure)") }
     }
+  }
+
+  /// Ends the containers of the node's own runtime, and removes nothing else.
+  static func endContainers(
+    in directory: DataDirectory, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
+  ) async throws {
+    guard isComplete(in: directory), try await ownsRuntime(directory) else { return }
+    var programs = directory.managedPrograms
+    do { programs = try directory.programDirectory } catch { warn("\(error)") }
+    let runc = programs.map { $0 + "/runc" } ?? "runc"
+    let root = OwnRuntime.runcRoot + "/k8s.io"
+    try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
   }
 
   private static func ownsRuntime(_ directory: DataDirectory) async throws -> Bool {

@@ -35,6 +35,9 @@ extension Supervisor {
       result = try await stopPods { await withdrawPods(WithdrawalRequest(movesPods: true)) }
     case .stopPodsInPlace:
       result = try await stopPods { await withdrawPods(WithdrawalRequest(movesPods: false)) }
+    case .shutDown:
+      try await shutDown { await withdrawPods(WithdrawalRequest(movesPods: true)) }
+      result = "The pods of \(node.name) have ended."
     case .start:
       if records.hasNoPods == true { rules.containerd.forgetRemovedPlaces(on: self) }
       records.isStopped = false
@@ -70,6 +73,22 @@ extension Supervisor {
     try await nextRound()
     try saving.get()
     return Self.stoppedText(in: node.directory)
+  }
+
+  /// Leaves the other components to systemd, and the network and the mounts to the kernel.
+  private func shutDown(after withdrawal: @Sendable () async -> Void) async throws {
+    guard records.hasNoPods != true else { return }
+    if !records.isStopped {
+      isStoppedForShutdown = true
+      records.isStopped = true
+      // Kubernetes would take the exit of a Job's container for its result.
+      lingering = Set(Component.allCases).subtracting([.kubelet, .containerd])
+      try await nextRound()
+    }
+    await withdrawal()
+    try await PodRemoval.endContainers(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
+      [logger] in logger.warning("\($0)")
+    }
   }
 
   /// Says what `muster stop` has done.

@@ -95,6 +95,20 @@ extension Supervisor {
     try saving.get()
   }
 
+  /// Ends the pods at a shutdown for which the agent does not do that. It records nothing.
+  package static func endPods(
+    of directory: DataDirectory, warn: @escaping @Sendable (String) -> Void
+  ) async throws {
+    let launcher = SystemLauncher(directory)
+    let processes = try launcher.running().filter {
+      [.kubelet, .containerd].contains($0.component)
+    }
+    await launcher.stopAll(processes, hasDatastore: false)
+    if !processes.isEmpty { try await Task.sleep(for: diversionTime) }
+    try await PodRemoval.endContainers(
+      in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
+  }
+
   /// Kills an API server that has outlived its agent, if another one is ready. Its clients then
   /// connect anew, and it cannot put itself back into the Service before it serves. This must be
   /// called before the datastore accepts clients.

@@ -72,7 +72,7 @@ extension Supervisor {
   /// Takes a turn, after `adopt`, and waits until its component is ready.
   /// - Throws: why it is not; with `timedOut` if that is no fault of the step.
   package func take(_ turn: NodeSettings.RolloutStep, isDrained: Bool) async throws -> StepOutcome {
-    guard !records.isStopped else { return .done }
+    guard !records.isStopped else { return isStoppedForShutdown ? .pending : .done }
     return try await alone {
       guard let component = turn.component else {
         try await nextRound()

@@ -46,6 +46,8 @@ package actor Supervisor {
   /// The version of the settings in the records, and why none are known yet.
   var settingsVersion: [UInt64] = []
   var settingsProblem: String?
+  /// Whether the stop in the records ends with this boot, and so is not saved.
+  var isStoppedForShutdown = false
 
   /// The number of finished rounds.
   private(set) var rounds = 0
@@ -227,7 +229,9 @@ package actor Supervisor {
 
   func saveRecords() throws {
     guard try records != savedRecords.get() else { return }
-    try records.save(node.directory)
+    var lasting = records
+    if isStoppedForShutdown { lasting.isStopped = false }
+    try lasting.save(node.directory)
     savedRecords = .success(records)
     changes.raise()
     // The link follows an upgrade. The records come first, so that no crash undoes that.

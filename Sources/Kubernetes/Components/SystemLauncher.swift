@@ -83,6 +83,7 @@ struct SystemLauncher: ComponentLauncher {
     let mark = "\(component.rawValue) \(scope) \(inputs.word) \(directory.path)"
     let variables = plan.environment.map { "export \($0); " }.joined()
     let command = ["/bin/sh", "-c", variables + script, "sh", mark, program] + plan.flags.arguments
+    if usesSystemd, component == .kubelet { try await ShutdownUnit.start(for: directory) }
     let pid =
       try await usesSystemd ? ComponentUnit(component).start(command) : spawn(component, command)
     guard pid > 1 else { return nil }

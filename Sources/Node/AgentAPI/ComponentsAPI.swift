@@ -133,6 +133,8 @@ package enum ComponentsChange: Codable, Sendable {
   case stopPods
   /// Does the same, but moves no pod to another node.
   case stopPodsInPlace
+  /// Ends the pods before the machine shuts down. They start again with it.
+  case shutDown
   /// Restarts these components; all if there are none.
   case restart(components: [String])
   case upgrade(folder: String)

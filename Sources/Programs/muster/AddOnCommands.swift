@@ -154,8 +154,11 @@ struct StopCommand: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Flag(help: "Move no pod to another node, as before you switch all machines off.")
   var noMove = false
+  /// `ShutdownUnit` gives this.
+  @Flag(help: .private) var forShutdown = false
 
   func run() async throws {
+    if forShutdown { return try await KubernetesCommand.endPodsIfShuttingDown(agent) }
     try await KubernetesCommand.stop(withPods: true, movesPods: !noMove, agent)
   }
 }

@@ -61,6 +61,15 @@ struct KubernetesCommand: AsyncParsableCommand {
     }
   }
 
+  /// Ends this node's pods until the next boot, with or without its agent.
+  static func endPodsIfShuttingDown(_ agent: LocalAgent) async throws {
+    guard try await ShutdownUnit.isDue else { return }
+    do { try await request(.shutDown, of: agent) } catch {
+      Terminal.note("warning: the pods end without the agent: \(error)")
+      try await Supervisor.endPods(of: agent.directory) { Terminal.note("warning: \($0)") }
+    }
+  }
+
   struct ShowComponents: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "status",

@@ -114,6 +114,24 @@ struct ComponentRuleTests {
     #expect(end == now + .seconds(365 * 86_400))
   }
 
+  @Test("The kubelet limits processes, and ends no pod for good, once the cluster has the defaults")
+  func kubeletSafeguards() async throws {
+    let directory = DataDirectory("/tmp/muster-files-\(UUID().uuidString)")
+    defer { try? directory.removeTree(directory.path) }
+    _ = try KubernetesFiles(directory).ca()
+    let node = ComponentNode(
+      directory: directory, id: NodeID(7), name: "n1", role: .controlPlane,
+      address: .ipv4(0x0a00_0001), listen: .ipv4(0), scope: "")
+    for (settings, isNew) in [(["hardening": "on"], false), (SettingTable.defaults, true)] {
+      let plan = ComponentPlan(.kubelet, on: node, settings: settings, overrides: [:])
+      _ = try await ComponentFiles(plan: plan, server: "", now: now, fetch: { _ in "" }).update()
+      let bytes = try directory.read(ComponentFile.kubeletConfiguration.path(in: directory))
+      let text = String(decoding: bytes ?? [], as: UTF8.self)
+      #expect(text.contains("\npodPidsLimit: ") == isNew)
+      #expect(text.contains("\nshutdownGracePeriod: ") == !isNew)
+    }
+  }
+
   @Test("Certificates stay until they are old, damaged, or of another address or CA")
   func renewal() async throws {
     let directory = DataDirectory("/tmp/muster-files-\(UUID().uuidString)")

@@ -184,6 +184,27 @@ struct SupervisorTests {
     }
   }
 
+  @Test(
+    "A shutdown withdraws the pods, and changes nothing for the next boot",
+    arguments: [false, true])
+  func shutdown(wasStopped: Bool) async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      if wasStopped { try await bench.change(.stop) }
+      _ = bench.machine.takeEvents()
+      let before = Shared<[String]>([])
+      try await bench.perform { [machine = bench.machine] supervisor in
+        try await supervisor.change(.shutDown, report: { _ in }) { _ in
+          before.replace(by: machine.takeEvents() + ["withdraw"])
+        }
+      }
+      #expect(before.value == (wasStopped ? [] : ["stop kubelet"]) + ["withdraw"])
+      #expect(bench.machine.takeEvents() == [])
+      await bench.supervisor.end()
+      #expect(try bench.node.directory.isKubernetesStopped == wasStopped)
+    }
+  }
+
   @Test("Records that cannot be read are reported and kept, and a stopped Kubernetes stays so")
   func unreadableRecords() async throws {
     try await SupervisorBench.run { bench in

@@ -20,7 +20,7 @@ package enum KubeletRestart {
       switch change {
       case .stop, .upgrade: true
       case .restart(let names): names.isEmpty || names.contains(Component.kubelet.rawValue)
-      case .start, .stopPods, .stopPodsInPlace: false
+      case .start, .stopPods, .stopPodsInPlace, .shutDown: false
       }
     return startsAgain ? note(for: [node.version.flatMap { KubernetesRelease($0) }]) : nil
   }

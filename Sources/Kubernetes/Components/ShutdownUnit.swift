@@ -1,0 +1,39 @@
+import FoundationEssentials
+import Membership
+import NodeFiles
+import PlainText
+import Platform
+
+/// The transient unit of systemd that ends the pods when the machine shuts down. It stops before
+/// the components and the agent do.
+package enum ShutdownUnit {
+  private static let name = "muster-pods"
+
+  /// Whether the machine shuts down. An operator may stop the unit at any other time.
+  package static var isDue: Bool {
+    get async throws {
+      try await LocalMachine.attempt(["systemctl", "is-system-running"]).lines.contains("stopping")
+    }
+  }
+
+  /// Starts the unit, unless it is active.
+  static func start(for directory: DataDirectory) async throws {
+    guard try await LocalMachine.attempt(["systemctl", "is-active", name]).code != 0 else { return }
+    // After an upgrade, that path has the new program.
+    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
+      .replacing(" (deleted)", with: "")
+    let place = escaping(quoted(directory.path), ["$": "$$"])
+    let needed =
+      ["muster.service", "dbus.service", "remote-fs.target"]
+      + Component.allCases.map { "muster-\($0.rawValue).service" }
+    let properties = [
+      "After=\(needed.joined(separator: " "))", "TimeoutStopSec=600",
+      "ExecStop=\(quoted(program)) stop --for-shutdown --data-dir \(place)",
+    ]
+    let words = [
+      "systemd-run", "--quiet", "--collect", "--remain-after-exit", "--unit", name,
+      "--description", "the pods of muster",
+    ]
+    try await LocalMachine.run(words + properties.map { "--property=\($0)" } + ["true"])
+  }
+}
