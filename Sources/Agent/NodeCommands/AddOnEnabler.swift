@@ -34,7 +34,7 @@ struct AddOnEnabler: NodeOperation {
     var notes: [String] = []
     if begins(.networkPolicy) { notes += try await checkPolicies(isForced: plan.isForced) }
     if begins(.ingress) { try await checkIngress(plan, in: cluster) }
-    notes += try checkIngressNodes(plan, in: cluster, isNew: begins(.ingress))
+    notes += try checkIngressNodes(plan, in: cluster)
     if begins(.metricsServer) { try await checkMetricsServer() }
     if plan.changes.contains(Setting(AddOn.network.rawValue, "off")), cluster.setup.has(.dns) {
       notes.append(
@@ -119,40 +119,36 @@ struct AddOnEnabler: NodeOperation {
     }
     let getsPool = plan.changes.contains { $0.key == SettingKey.pool && $0.value != nil }
     guard cluster.setup.balancesLoad, cluster.setup.pool == nil, !getsPool,
-      let user = try await userOfPorts(in: cluster)
+      let user = try await userOfPorts(
+        on: plan.ingressNodes ?? cluster.setup[\.ingressNodes], cluster)
     else { return }
     throw refusal(
       "\(user) port 80 or 443 at the nodes' addresses. Free the port, or give the ingress an "
         + "address of its own: muster set \(SettingKey.pool)=FIRST-LAST")
   }
 
-  private func checkIngressNodes(_ plan: RolloutPlan, in cluster: Cluster, isNew: Bool) throws
-    -> [String]
-  {
-    let key = SettingTable.rows.ingressNodes.definition.name
+  private func checkIngressNodes(_ plan: RolloutPlan, in cluster: Cluster) throws -> [String] {
     let members = cluster.nodes.filter { $0.runs(.kubelet) }
-    let chosen = plan.changes.first { $0.key == key }?.value.map(TypedValue.items) ?? []
+    let chosen = plan.ingressNodes ?? []
     if let stranger = chosen.first(where: { !members.map(\.name).contains($0) }) {
       throw refusal("no node \(quoted(stranger)) runs pods. See: muster nodes")
     }
-    let servers = members.filter(\.isControlPlane).map(\.name)
-    guard isNew, chosen.isEmpty, cluster.setup[key] == nil, servers.count < members.count else {
-      return []
-    }
-    return [
-      "note: every node with the ingress can read all Secrets. To keep it off the workers: "
-        + "muster set \(key)=\(servers.joined(separator: ","))"
-    ]
+    let workers = members.filter { !$0.isControlPlane }.map(\.name).filter(chosen.contains)
+    return workers.isEmpty
+      ? [] : ["note: with the ingress, \(shortList(workers)) can read every Secret"]
   }
 
   /// Returns who keeps the ingress from the nodes' own addresses, with a verb; nil if nobody does.
-  private func userOfPorts(in cluster: Cluster) async throws -> String? {
+  /// - Parameter chosen: the nodes that are to run it; none for the servers.
+  private func userOfPorts(on chosen: [String], _ cluster: Cluster) async throws -> String? {
     let query = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
     let other = try await agent.kubernetes.list(query).first { service in
       service.isBalanced && !service.ports.isDisjoint(with: IngressController.ports)
     }
     if let other { return "the Service \(other.fullName) has" }
-    let members = LoadBalancerController.servingMembers(of: cluster)
+    let members = LoadBalancerController.servingMembers(of: cluster).filter {
+      chosen.isEmpty ? $0.isControlPlane : chosen.contains($0.name)
+    }
     var failure: (any Error)?
     for member in members {
       do {
@@ -219,6 +215,13 @@ struct AddOnEnabler: NodeOperation {
 }
 
 extension RolloutPlan {
+  /// The new value of `ingress.nodes`; nil if the plan has none.
+  fileprivate var ingressNodes: [String]? {
+    changes.first { $0.key == SettingTable.rows.ingressNodes.name }.map {
+      $0.value.map(TypedValue.items) ?? []
+    }
+  }
+
   fileprivate func turnsOn(_ addOn: AddOn) -> Bool {
     changes.contains(Setting(addOn.rawValue, "on"))
   }

@@ -208,25 +208,4 @@ extension ControllerCase {
     #expect(bench[Kinds.ConfigMap.self, metricsName]?.body["data"]["ca.crt"] == "new")
     #expect(updates.last == "update daemonsets muster-metrics-server")
   }
-
-  @Test("The ingress keeps to chosen nodes by their names, and takes all again")
-  func chosenNodes() async throws {
-    let bench = try ControllerBench(.ingress)
-    try bench.enableIngress()
-    var terms: [JSONValue]? {
-      let pod = bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]
-      return pod?["affinity"]["nodeAffinity"].fields.values.first?["nodeSelectorTerms"].elements
-    }
-    bench.start()
-    try await bench.settle()
-    #expect(terms == nil)
-    bench.host.state.settings["ingress.nodes"] = "n1,n3"
-    try await bench.settle()
-    #expect(terms?.flatMap { $0["matchFields"].elements }.map { $0["values"] } == [["n1"], ["n3"]])
-    let pod = bench[Kinds.DaemonSet.self, ingressName]?.body["spec"]["template"]["spec"]
-    #expect(pod?["tolerations"] == AddOnObjects.serverTolerations)
-    bench.host.state.settings["ingress.nodes"] = nil
-    try await bench.settle()
-    #expect(terms?.map { $0["matchFields"] } == [.null])
-  }
 }

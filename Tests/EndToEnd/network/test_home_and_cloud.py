@@ -90,9 +90,9 @@ def test_cloud(cluster: Cluster) -> None:
         for machine in cluster.machines:
             for host in CLOUD.public_address(machine), machine.address:
                 require_page(f"{FETCH} http://{host}:8090/note")
-                require_page(f"{FETCH} http://{host}/note")
-                require_page(visit(f"{SITE}/note", address=host))
         for host in CLOUD.public_address(server), server.address:
+            require_page(f"{FETCH} http://{host}/note")
+            require_page(visit(f"{SITE}/note", address=host))
             expect(f"the API answers at {host}", desk, f"{FETCH} {trust} https://{host}:6443/version", "gitVersion")
         require_healthy_machines(cluster)
         kubelet = f"{FETCH} --insecure https://{CLOUD.public_address(server)}:10250"

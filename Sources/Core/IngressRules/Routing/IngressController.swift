@@ -6,7 +6,7 @@ import Membership
 import PlainText
 import Projections
 
-/// Runs Traefik on every node or on chosen ones, behind a Service of the type LoadBalancer.
+/// Runs Traefik on the servers or on chosen nodes, behind a Service of the type LoadBalancer.
 package struct IngressController: Controller {
   static let objectName = "muster-ingress"
   /// The first is the default. The second is MicroK8s's.
@@ -53,36 +53,14 @@ package struct IngressController: Controller {
     OwnRoutes.keepObjects(objects, api: api, &pass)
     let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects, api: api)
     let existing = sets.first { _ in true }?.body ?? .null
-    let placement = Self.placement(in: pass.cluster.setup, replacing: existing)
-    let fields = pod.daemonSet(placement, replacing: existing)
+    guard let placement = IngressPlacement(replacing: existing, &pass) else {
+      return condition.note(nil, &pass)
+    }
+    if objects.isWanted, let alert = placement.alert(in: pass.cluster) { pass.alerts.append(alert) }
+    let fields = pod.daemonSet(placement.fields, replacing: existing)
     let found = objects.keepPods(fields, earlier: pod.earlierDaemonSet, &pass)
       .flatMap { finding(objects, pods: $0, &pass) }
     condition.note(found, &pass)
-  }
-
-  /// Returns the fields of its pods that choose their nodes. They go by names, since a kubelet can
-  /// label its own Node.
-  private static func placement(in setup: KubernetesSetup, replacing existing: JSONValue)
-    -> JSONValue
-  {
-    let mark = "muster/affinity"
-    var terms = setup[\.ingressNodes].map { name -> JSONValue in
-      ["matchFields": [["key": "metadata.name", "operator": "In", "values": [.string(name)]]]]
-    }
-    if terms.isEmpty {
-      guard existing["spec"]["template"]["metadata"]["annotations"][mark] != .null else {
-        return [:]
-      }
-      // An update cannot remove an affinity, so this one takes every node.
-      terms = [["matchExpressions": [["key": "kubernetes.io/hostname", "operator": "Exists"]]]]
-    }
-    let affinity: JSONValue = [
-      "requiredDuringSchedulingIgnoredDuringExecution": ["nodeSelectorTerms": .array(terms)]
-    ]
-    return [
-      "metadata": ["annotations": JSONValue(fields: [mark: "ingress.nodes"])],
-      "spec": ["affinity": ["nodeAffinity": affinity]],
-    ]
   }
 
   private mutating func finding(

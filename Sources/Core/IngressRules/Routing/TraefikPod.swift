@@ -173,10 +173,6 @@ package struct TraefikPod {
     }
     var pod = template.merged(with: placement)
     pod["spec"]["volumes"] = .array(volumes)
-    // A node that the operator has chosen gets a pod, also if it is a tainted server.
-    if cluster.setup[\.dedicatedServers] || !cluster.setup[\.ingressNodes].isEmpty {
-      pod["spec"]["tolerations"] = AddOnObjects.serverTolerations
-    }
     return objects.daemonSet(container: container, pod: pod)
   }
 }
