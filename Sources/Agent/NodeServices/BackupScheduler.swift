@@ -12,6 +12,10 @@ import Volumes
 
 /// Takes the scheduled backups whenever this is a control-plane node.
 struct BackupScheduler: Keeper {
+  /// A machine that has just started or joined has more urgent work than a local backup.
+  private static let settlingTime = Duration.seconds(180)
+  private static let checkInterval = Duration.seconds(10)
+
   let condition: ConditionID = "scheduled-backup"
   let duty = "take the scheduled backup"
   let spacing = Duration.seconds(1)
@@ -23,25 +27,54 @@ struct BackupScheduler: Keeper {
   /// Returns nil unless this is a control-plane node.
   let log: @Sendable () -> (any ClusterLog)?
   let takeBackup: @Sendable () async throws -> Void
+  /// Nil if the schedule is the operator's.
+  var local: LocalBackups?
+  /// Since when this node has been a server of a cluster with Kubernetes.
+  var serverSince: Instant?
   /// A backup reads the whole datastore, so the pause after a failure grows quickly.
   var retry: (reason: String, pause: Duration, due: Instant)?
 
   var signals: [VersionSignal] { [changed] }
 
-  mutating func pass(_ pass: inout KeeperPass) async {
-    guard let log = log() else { return pass.skip() }
+  mutating func pass(_ pass: inout KeeperPass) async throws {
+    guard let log = log() else {
+      serverSince = nil
+      return pass.skip()
+    }
     guard log.memberDirectory.isFormed else { return pass.again(after: spacing) }
     guard await !log.cluster().setup.isRehearsal else { return pass.skip() }
     let ledger = records.ledger(of: log.memberDirectory.cluster.description)
     if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall) {
       // The wall clock may be set meanwhile.
-      return pass.again(after: min(left, .seconds(10)))
+      pass.again(after: min(left, Self.checkInterval))
+      try await local?.giveWay()
+      return
+    }
+    if let local, try await !isReady(for: local, log, &pass) {
+      return pass.again(after: Self.checkInterval)
     }
     if pass.clock.now >= retry?.due ?? .zero {
       await attempt(with: log, of: ledger.cluster, pass.clock)
     }
     if let retry { pass.report(alert(about: retry.reason, on: pass.node)) }
     pass.again(after: (retry?.due ?? .zero) - pass.clock.now)
+  }
+
+  /// Returns whether a local backup can be taken now. Other conditions tell of a lost quorum.
+  private mutating func isReady(
+    for local: LocalBackups, _ log: any ClusterLog, _ pass: inout KeeperPass
+  ) async throws -> Bool {
+    let now = pass.clock.now
+    serverSince = await log.cluster().datastore == nil ? nil : serverSince ?? now
+    guard now - (serverSince ?? now) >= Self.settlingTime, await log.confirm(within: .seconds(5))
+    else { return false }
+    if try await local.makeRoom() { return true }
+    pass.report(
+      Alert(
+        condition, of: pass.node,
+        text: "\(pass.node) takes no backup of the cluster, since its disk is nearly full",
+        fix: "on \(pass.node), free space on the disk of \(schedule.directory)"))
+    return false
   }
 
   private mutating func attempt(
@@ -70,11 +103,12 @@ struct BackupScheduler: Keeper {
 
 extension BackupSchedule {
   /// Takes one backup, and logs what that prints.
-  func take(in dataDirectory: DataDirectory, logger: Logger) async throws {
+  func take(in dataDirectory: DataDirectory, as local: LocalBackups?, logger: Logger) async throws {
+    let further = try await local?.prepare() ?? []
     var options = ProgramOptions(limit: BackupProgram.limit, inheritsEnvironment: true)
     options.grace = .seconds(5)
     let lines = try await BackupProgram.run(
-      [directory, "--keep", "\(kept)"], of: dataDirectory, options)
+      [directory, "--keep", "\(kept)"] + further, of: dataDirectory, options)
     for line in lines { logger.info("backup: \(line)") }
   }
 }

@@ -17,6 +17,7 @@ package import Platform
 import Projections
 import Replication
 import Schema
+import Volumes
 
 /// The services of the agent and of each role, in the order in which they start. This is the only
 /// type here that sees the whole node: each service gets what it reads.
@@ -66,13 +67,7 @@ package struct Services: Sendable {
             await agent.supervisor.value?.networkRequirements.ranges?.whole[0].isIPv6
           },
           moved: moved)),
-      agent.settings.backup.map { schedule in
-        loop(
-          BackupScheduler(
-            schedule: schedule, records: agent.backups, changed: agent.changed,
-            log: { try? agent.controlPlane("take backups") },
-            takeBackup: { try await schedule.take(in: agent.directory, logger: logger) }))
-      },
+      loop(backupScheduler),
       loop(LedgerWatch(directory: agent.directory, backups: agent.backups)),
       ConditionReporter(
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
@@ -82,6 +77,17 @@ package struct Services: Sendable {
         ? ServiceStatus(line: statusLine, send: { ServiceNotification.send($0) }, clock: clock)
         : nil,
     ]
+  }
+
+  private var backupScheduler: BackupScheduler {
+    let directory = agent.directory
+    let schedule = agent.settings.backup ?? BackupSchedule(usualIn: directory.localBackups)
+    let local = agent.settings.backup == nil ? LocalBackups(directory) : nil
+    return BackupScheduler(
+      schedule: schedule, records: agent.backups, changed: agent.changed,
+      log: { try? agent.controlPlane("take backups") },
+      takeBackup: { try await schedule.take(in: directory, as: local, logger: logger) },
+      local: local)
   }
 
   /// For as long as a control-plane node runs.

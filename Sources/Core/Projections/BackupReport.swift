@@ -1,5 +1,7 @@
 // What `status` and `doctor` say about backups.
 
+import PlainText
+
 /// The state of a cluster's backups, as one node knows it.
 package struct BackupReport: Codable, Hashable, Sendable {
   /// The age of the newest complete backup; nil if there is none.
@@ -8,6 +10,10 @@ package struct BackupReport: Codable, Hashable, Sendable {
   package var needsAttention: Bool
   /// Both, in a sentence without a full stop.
   package var summary: String
+  /// How many volumes have no copy on another machine; nil if that is not known.
+  package var volumesWithoutCopy: Int?
+  /// Whether `backup.to` is in effect.
+  package var hasTarget: Bool?
 
   package init(ageSeconds: Int64?, needsAttention: Bool, summary: String) {
     self.ageSeconds = ageSeconds
@@ -17,10 +23,17 @@ package struct BackupReport: Codable, Hashable, Sendable {
 
   /// Returns the line of `status`. A node knows only of backups that it or the log recorded.
   func line(on screen: Screen) -> String {
-    if needsAttention { return screen.marked("backup: \(summary)", .warning) + "\n" }
-    if ageSeconds == nil {
-      return "backup: none is recorded (muster backup FILE on a control-plane node takes one)\n"
+    var text = "backup: " + (ageSeconds == nil && !needsAttention ? "none is recorded" : summary)
+    let count = volumesWithoutCopy ?? 0
+    if count > 0 {
+      text +=
+        "; \(counted(count, "volume")) \(count == 1 ? "has" : "have") no copy on another machine"
     }
-    return "backup: \(summary)\n"
+    if hasTarget != true, count > 0 || ageSeconds == nil {
+      text += " (muster set backup.to=TARGET saves the cluster with its volumes)"
+    } else if count > 0 {
+      text += " (see: muster volume list)"
+    }
+    return (needsAttention ? screen.marked(text, .warning) : text) + "\n"
   }
 }

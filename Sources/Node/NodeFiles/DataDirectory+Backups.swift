@@ -8,6 +8,9 @@ extension DataDirectory {
   /// The mount points to which backups went, one in each line.
   package var backupDisks: String { path + "/backup-disks" }
 
+  /// The backup files that a server takes by itself. They have the cluster's keys.
+  package var localBackups: String { Self.absolute(path) + "/automatic-backups" }
+
   /// Exists from a restore's first change until its node exists.
   package var unfinishedRestore: String { path + "/restore.tmp" }
 

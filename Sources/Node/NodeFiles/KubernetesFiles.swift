@@ -107,10 +107,13 @@ package struct KubernetesFiles: Sendable {
     return (ca.certificatePEM, issued.certificatePEM, issued.privateKeyPEM)
   }
 
-  /// Removes the CA's key and the files of the settings from a node that is no control-plane node.
+  /// Removes the CA's key, the files of the settings and the backups that have both, from a node
+  /// that is no control-plane node.
   package func removeKey() throws(Failure) {
     if directory.exists(key) { try directory.remove(key) }
-    if directory.exists(directory.settingFiles) { try directory.removeTree(directory.settingFiles) }
+    for tree in [directory.settingFiles, directory.localBackups] where directory.exists(tree) {
+      try directory.removeTree(tree)
+    }
   }
 
   package func remove() throws {

@@ -13,6 +13,13 @@ package struct BackupSchedule: Equatable, Sendable {
   package var kept: Int
   package var directory: String
 
+  /// Creates the schedule of a server without the option.
+  package init(usualIn directory: String) {
+    interval = .seconds(6 * 3600)
+    kept = 8
+    self.directory = directory
+  }
+
   /// Parses the option. The directory comes last, so it may have commas and spaces.
   /// - Throws: `Failure` with exit code 2.
   package init(parsing text: String) throws(Failure) {

@@ -19,6 +19,9 @@ extension DoctorCheck {
       let report = backup.report
       let command = facts.muster("backup cluster.backup")
       guard report.needsAttention else { return .pass(report.summary) }
+      if !backup.exists, backup.failure == nil, backup.doubt == nil {
+        return .warn(report.summary, next: facts.muster("set backup.to=TARGET"))
+      }
       return backup.failure == nil && backup.doubt == nil
         ? .warn(report.summary, fix: command) : .warn(report.summary, next: command)
     }

@@ -68,7 +68,10 @@ extension Routes {
     facts.linked = node.appliedState.links.peers(respondingOnly: isVoter)
     facts.hasRealAPIServers = agent.settings.apiserverEndpoint != nil
     facts.backup = await agent.backupStatus(node)?.report
-    facts.stakes = await VolumeQueries(AgentAccess(agent)).known?.stakes ?? []
+    let volumes = await VolumeQueries(AgentAccess(agent)).known
+    facts.backup?.volumesWithoutCopy = volumes?.countWithoutCopy
+    facts.backup?.hasTarget = view.state.setup.takesBackups
+    facts.stakes = volumes?.stakes ?? []
     facts.askingWorker = query[.here]
     return facts
   }

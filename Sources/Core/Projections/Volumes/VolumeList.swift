@@ -254,6 +254,12 @@ package struct VolumeList: Codable, Sendable {
     return "\(row.backup?.span ?? "all") of \(name)\(row.backup?.kind.mark ?? "")"
   }
 
+  /// The number of volumes on the nodes' disks that no other machine has a backup of.
+  package var countWithoutCopy: Int {
+    let own = volumes.filter { $0.state != .lost && ($0.backup == nil || $0.sharesDisk == true) }
+    return Set(own.map(\.claim) + notSaved.filter { $0.node != nil }.map(\.claim)).count
+  }
+
   /// What the loss of each node would cost, for the first nodes that have volumes.
   package var stakes: [String] {
     let nodes = Set(volumes.filter { $0.state != .lost }.map(\.node) + notSaved.compactMap(\.node))
