@@ -153,7 +153,8 @@ extension NodeChange {
         .remove(directory.kubeconfig), .remove(directory.provider),
         .removeCA, .removeTree(directory.received),
       ]
-      if intent.dropsBackupKeys == true { steps += [.removeBackupKeys] }
+      // The server that took the keys for an earlier attempt may be lost by now.
+      if intent.dropsBackupKeys == true, intent.keepsCA != true { steps += [.removeBackupKeys] }
       steps += [
         .removeIdentity(directory.newIdentity), .formCluster(identity: directory.newIdentity),
         .commitIdentity, .removeIdentity(directory.identity),

@@ -88,7 +88,8 @@ package struct SupportBundle: Sendable {
       "redacted: "
       + (isRedacted
         ? "\(Redaction.summary) (each address is replaced by the same one everywhere)"
-        : "\(redaction?.name ?? "nothing"); addresses and reasons are in it (--redact removes them)")
+        : (redaction?.name ?? "nothing")
+          + "; addresses and reasons are in it (--redact removes them)")
       + "\n"
     text += "names of nodes and actors are in it; secrets and private keys are not\n"
     text += "holds\n"

@@ -147,6 +147,11 @@ package struct ClusterSeeder {
     try Self.requireComplete(history)
     report("it holds events 1 to \(history.head) of cluster \(history.source.cluster)")
     try await Self.requireLostCluster(of: history, isForced: isForced, report)
+    if history.source.redaction != nil {
+      for key in try history.state(at: history.head).setup.omittedSettings {
+        report("warning: an export has no secrets, so set this again: muster set \(key)=VALUE")
+      }
+    }
     let ca = reportTakeover(deadNode, report)
     let file = NodeFile(firstNodeWith: settings)
     var written: SeededCluster?
@@ -213,7 +218,6 @@ package struct ClusterSeeder {
     var members: [Member] = []
     var hadDatastore = false
     var settingFiles: Set<Basics.Digest> = []
-    var omitted: [String] = []
     report("write the log of cluster \(cluster)")
     try history.restore(
       to: directory.newLog,
@@ -229,7 +233,6 @@ package struct ClusterSeeder {
         members = state.nodes.filter { $0.isActive && !$0.record.hasNoNodeKey }
         hadDatastore = state.datastore != nil
         settingFiles = state.setup.files
-        omitted = state.setup.omittedSettings
         try inherit(state.oldestAPIServerRelease)
         var imported = ClusterImported(
           cluster: cluster, first: InitialNodeFiles.firstNode(node, key: key, settings),
@@ -249,9 +252,6 @@ package struct ClusterSeeder {
       progress: { index in
         if index.isMultiple(of: 100_000) { report("written: \(index) of \(history.head) events") }
       })
-    for key in omitted {
-      report("warning: an export has no secrets, so set this again: muster set \(key)=VALUE")
-    }
     if hadDatastore {
       let datastore = try restored?.datastore ?? firstDatastore(besides: reader.log, report)
       try InitialNodeFiles.create(datastore, directory, for: node, founding: history.head + 1)
