@@ -40,6 +40,9 @@ final class NetworkExchange: Sendable {
   /// A copy of `networks` while the probes' port is open.
   let answering = Shared<[ProbedNetwork]>([])
 
+  /// How often the firewall was reloaded.
+  let reloads = Shared(0)
+
   /// The probes that find a Service dead, and a signal that grows when they change.
   private let findersOfDeadServices = Shared<Set<ConditionID>>([])
   let deadServiceChanges = VersionSignal()

@@ -48,6 +48,7 @@ struct ServiceRulesKeeper: Keeper {
     let tables = try await ServiceTables.current()
     let before = last?.process == process ? last?.tables : nil
     let isReloaded = before.map { tables?.wereReloaded(since: $0) == true } ?? false
+    if isReloaded { shared.reloads.withLock { $0 += 1 } }
     // A reload before the first pass of a process, as at a boot, goes unseen.
     if last?.process != process || isReloaded { doubtsHostPorts = true }
     if doubtsHostPorts { doubtsHostPorts = try await tables?.blockHostPorts() ?? false }
@@ -62,7 +63,7 @@ struct ServiceRulesKeeper: Keeper {
       return
     }
     last = (process, tables)
-    let step = pacing.step(isHarmed: harm != nil, at: pass.clock.now)
+    let step = pacing.step(isHarmed: harm != nil, reloads: shared.reloads.value, at: pass.clock.now)
     if step == .giveUp, let harm {
       pass.report(RepairPacing.alert(condition, on: pass.node, givingUp: harm))
     }

@@ -15,14 +15,20 @@ package struct RepairPacing: Sendable {
   private var repairs = 0
   private var next = Instant.zero
   private var calmSince: Instant?
+  /// The count of reloads at the last trial without harm, if one has followed the last repair.
+  private var reloadsAtCalm: Int?
 
   package init() {}
 
   /// Returns what to do after a trial.
-  package mutating func step(isHarmed: Bool, at now: Instant) -> Step {
+  /// - Parameter reloads: how often the firewall was reloaded so far. A repair has also helped if
+  ///   its harm has ended, and returns only after a reload.
+  package mutating func step(isHarmed: Bool, reloads: Int, at now: Instant) -> Step {
+    if let reloadsAtCalm, reloadsAtCalm != reloads { self = RepairPacing() }
     guard isHarmed else {
       let since = calmSince ?? now
       calmSince = since
+      reloadsAtCalm = reloads
       if now - since >= Self.calmTime { self = RepairPacing() }
       return .wait
     }
@@ -31,6 +37,7 @@ package struct RepairPacing: Sendable {
     guard repairs < Self.pauses.count else { return .giveUp }
     next = now + Self.pauses[repairs]
     repairs += 1
+    reloadsAtCalm = nil
     return .repair
   }
 

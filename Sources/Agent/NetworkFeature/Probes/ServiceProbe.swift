@@ -85,7 +85,7 @@ struct ServiceProbe: Keeper {
     hostPortPacings = hostPortPacings.filter { sandboxes.contains($0.key) }
     for sandbox in sandboxes {
       let step = hostPortPacings[sandbox, default: RepairPacing()]
-        .step(isHarmed: sandbox == dead?.owner, at: pass.clock.now)
+        .step(isHarmed: sandbox == dead?.owner, reloads: shared.reloads.value, at: pass.clock.now)
       guard step != .wait, let dead else { continue }
       let harm = "the hostPort \(dead.address.port) does not answer"
       guard step == .repair else {

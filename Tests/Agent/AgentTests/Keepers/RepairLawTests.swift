@@ -136,6 +136,20 @@ struct RepairLawTests {
     }
   }
 
+  @Test("Each reload of the firewall gets its repair, if that helps", arguments: Fault.allCases)
+  func quickReloads(fault: Fault) async throws {
+    try await FakeNode.with { node in
+      let bench = try RepairBench(node)
+      for reload in 2...6 {
+        #expect(await bench.repairs(in: 10) { _ in fault.set(false, on: bench) } == [])
+        node.machine.facts.withLock { $0["nat handle"] = "\(reload)" }
+        #expect(await bench.step() == ["kube-proxy"])
+        let times = await bench.repairs(in: 25) { fault.set($0 == nil, on: bench) }
+        #expect(times.count == 1 && !bench.hasGivenUp, "reload \(reload): \(times)")
+      }
+    }
+  }
+
   @Test("Repairs that help are not limited to three")
   func manyHostPorts() async throws {
     try await FakeNode.with { node in
