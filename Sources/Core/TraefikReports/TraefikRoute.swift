@@ -52,6 +52,9 @@ package struct TraefikRoute: Equatable, Sendable {
     Set(conditions.filter { $0.isNegated && $0.name == "Host" }.map(\.argument))
   }
 
+  /// Whether Traefik has dropped it because its TLS options do not exist.
+  package var lacksTLSOptions: Bool { errors.contains { $0.contains("unknown TLS options") } }
+
   /// Returns the arguments of the conditions that have one of some names, and are not negated.
   package func arguments(of names: String...) -> [String] {
     conditions.filter { !$0.isNegated && names.contains($0.name) }.map(\.argument)
@@ -82,8 +85,11 @@ package struct TraefikRoute: Equatable, Sendable {
         let isNegated = (groups.last ?? false) != negatesNext
         groups.append(isNegated)
         negatesNext = false
-        if !name.isEmpty, let argument = takeQuoted(from: &rest) {
+        while !name.isEmpty, let argument = takeQuoted(from: &rest) {
           found.append(Condition(name: String(name), argument: argument, isNegated: isNegated))
+          // In the syntax of Traefik 2, these take several arguments.
+          guard ["Host", "Path", "PathPrefix"].contains(String(name)) else { break }
+          rest = rest.drop { $0 == "," || $0 == " " }
         }
       default: break
       }

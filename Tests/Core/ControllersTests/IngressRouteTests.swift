@@ -48,7 +48,7 @@ extension ControllerBench {
     let addition = try #require(RouteOrder([path], beside: []).additions.first)
     return try #require(
       path.denial(
-        priority: addition.priority, isStrict: addition.isStrict, aliases: [], mayUseTLS: true))
+        priority: addition.priority, isStrict: addition.isStrict, aliases: [], tlsOptions: ""))
   }
 
   @Test(
@@ -160,8 +160,13 @@ extension ControllerBench {
     try bench.api.edit(Ingress.self, "shop/admin") { $0.spec.ingressClassName = "internal" }
     bench.start()
     try await bench.settle()
-    #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] == "true")
+    #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] != nil)
     #expect(try bench.ownRoutes("guard").isEmpty)
+    try await bench.waitForAlert(with: "shop/admin is not served", "ingressClassName")
+    try bench.api.edit(Ingress.self, "shop/admin") {
+      $0.metadata.labels["muster/other-class"] = "true"
+    }
+    try await bench.wait(for: "the end of the notice") { bench.alerts.isEmpty }
     try bench.api.edit(Ingress.self, "shop/admin") { $0.spec.ingressClassName = "traefik" }
     try await bench.settle()
     #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] == nil)

@@ -13,11 +13,16 @@ private func site(_ path: String, _ type: String = "Prefix", on host: String = "
   Ingress("\(host) \(type) \(path)", hosts: [host], path: path, type: type)
 }
 
-private func ingressRoute(_ match: String, isProtected: Bool) -> [IngressRouteRule] {
+private func ingressRoute(_ match: String, isProtected: Bool, syntax: String = "")
+  -> [IngressRouteRule]
+{
   var object = Manifest<Kinds.IngressRoute>(named: "board", in: "shop")
   let middlewares: JSONValue = isProtected ? [["name": "password"]] : []
-  object.body = ["spec": ["routes": [["match": .string(match), "middlewares": middlewares]]]]
-  return IngressRouteRule.all(in: [object])
+  let route: JSONValue = [
+    "match": .string(match), "middlewares": middlewares, "syntax": .string(syntax),
+  ]
+  object.body = ["spec": ["routes": [route]]]
+  return IngressRouteRule.all(in: [object], TraefikFlags(in: KubernetesSetup()))
 }
 
 /// The order of some Ingresses, each with one path.
@@ -43,6 +48,15 @@ private struct Arrangement {
   var additions: [String] {
     order.additions.sorted { $0.priority < $1.priority }.map {
       "\("\($0.kind)".prefix { $0 != "(" }) \($0.path.path.path)"
+    }
+  }
+
+  /// The routes of its keepers.
+  var keepers: [JSONValue] {
+    order.additions.flatMap { addition -> [JSONValue] in
+      guard case .keeper(let rule, let extent) = addition.kind else { return [] }
+      let keeper = rule.keeper(for: addition.path, extent, priority: addition.priority)
+      return keeper.body["spec"]["routes"].elements
     }
   }
 
@@ -170,17 +184,48 @@ private struct Arrangement {
     #expect(arranged.additions == ["denial /in", "copy /in"] + (isKept ? ["keeper /in"] : []))
   }
 
-  @Test("A keeper has its route's middlewares, and matches only the requests of the copy")
-  func keeperObject() throws {
-    let rules = ingressRoute("Host(`a.io`) && PathPrefix(`/`)", isProtected: true)
-    let order = Arrangement([site("/"), site("/in", "Exact")], beside: rules).order
-    let addition = try #require(order.additions.last)
-    let route = rules[0].keeper(for: addition).body["spec"]["routes"].elements[0]
+  @Test(
+    "A keeper has its route's syntax and middlewares, and matches only the requests of the copy",
+    arguments: [
+      ("Host(`a.io`) && PathPrefix(`/`)", "", #"^a\\.io$"#),
+      ("Host(`b.io`,`a.io`)&&Path(`/in`)", "v2", "a.io"),
+    ])
+  func keeperObject(match: String, syntax: String, host: String) throws {
+    let rules = ingressRoute(match, isProtected: true, syntax: syntax)
+    let arranged = Arrangement([site("/"), site("/in", "Exact").with(password)], beside: rules)
+    let route = try #require(arranged.keepers.last)
+    #expect(route["match"].text == #"(\#(match)) && Path("/in") && HostRegexp("\#(host)")"#)
+    #expect(route["middlewares"] == [["name": "password"]] && route["syntax"].text == syntax)
+    #expect(route["priority"] == arranged.order.additions.last.map { .number($0.priority) })
+  }
+
+  @Test("A prefix takes only its own segments from a protected IngressRoute that is next in line")
+  func overreach() {
+    let rules = ingressRoute("Host(`a.io`)", isProtected: true)
+    let arranged = Arrangement([site("/api"), site("/api-v", "Exact")], beside: rules)
+    #expect(arranged.additions == ["keeper /api", "copy /api-v"])
     #expect(
-      route["match"].text
-        == #"(Host(`a.io`) && PathPrefix(`/`)) && PathRegexp("^/in$") && HostRegexp("^a\\.io$")"#)
-    #expect(route["middlewares"] == [["name": "password"]])
-    #expect(route["priority"] == .number(addition.priority))
+      arranged.keepers.first?["match"].text
+        == #"(Host(`a.io`)) && PathPrefix("/api") && !(Path("/api") || PathPrefix("/api/")) && "#
+        + #"HostRegexp("^a\\.io$")"#)
+    #expect(Arrangement([site("/"), site("/api")], beside: rules).additions == [])
+    #expect(Arrangement([site("/api/")], beside: rules).additions == [])
+    let open = ingressRoute("Host(`a.io`)", isProtected: false)
+    #expect(Arrangement([site("/api")], beside: open).additions == [])
+  }
+
+  @Test("A protected rule for any host gets what a host's prefix takes beyond its segments")
+  func overreachFromAnyHost() {
+    let arranged = Arrangement([site("/admin", on: "").with(password), site("/a")])
+    #expect(arranged.additions == ["denial /admin", "copy /admin"])
+  }
+
+  @Test("An open IngressRoute that has lost to an alias gets no keeper")
+  func lostToAlias() {
+    let vault = site("/").forNginx(["auth-type": "basic", "server-alias": "www.example.org"])
+    let rival = site("/", on: "").with(["router.priority": "100"])
+    let rules = ingressRoute("Host(`a.io`) && PathPrefix(`/api`)", isProtected: false)
+    #expect(Arrangement([vault, rival], beside: rules).additions == ["denial /", "copy /"])
   }
 
   @Test("A redirect takes no request from another Ingress")

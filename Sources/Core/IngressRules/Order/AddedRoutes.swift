@@ -3,6 +3,7 @@ import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText
+import TraefikReports
 
 /// The objects that muster adds for the users' Ingresses: copies, denials and redirects.
 struct AddedRoutes {
@@ -18,7 +19,10 @@ struct AddedRoutes {
       nginx: survey.ingresses.filter { survey.providers.provider(of: $0) == .nginx },
       arguments: survey.providers.isOn ? TraefikPod.runningArguments(&pass) : [],
       flags: survey.flags)
-    let paths = survey.ingresses.flatMap { Self.paths(of: $0, survey, context, mayClose: mayDeny) }
+    ingresses = survey.solvers.map { $0.solverCopy(survey.tlsHosts) }
+    let paths = (survey.ingresses + ingresses).flatMap {
+      Self.paths(of: $0, survey, context, mayClose: mayDeny)
+    }
     let order = RouteOrder(paths, beside: survey.ingressRouteRules)
     let named = Set(survey.ingresses.flatMap(\.spec.rules).map(\.host))
     for addition in order.additions {
@@ -27,13 +31,15 @@ struct AddedRoutes {
       case .copy: ingresses.append(path.copy(priority: addition.priority))
       case .redirect:
         ingresses.append(path.redirect(priority: addition.priority, isStrict: addition.isStrict))
-      case .keeper(let rule): ingressRoutes.append(rule.keeper(for: addition))
+      case .keeper(let rule, let extent):
+        ingressRoutes.append(rule.keeper(for: path, extent, priority: addition.priority))
       case .denial:
-        let aliases = path.provider == .nginx ? path.ingress.aliases : []
+        let isOwnHost = path.ingress.spec.rules.contains { $0.host == path.host }
+        let aliases = path.provider == .nginx && isOwnHost ? path.ingress.aliases : []
         let denial = path.denial(
           priority: addition.priority, isStrict: addition.isStrict,
           aliases: aliases.filter { HostName.fitsRule($0) && !named.contains($0) },
-          mayUseTLS: Self.mayUseTLS(toDeny: path, survey))
+          tlsOptions: Self.tlsOptions(toDeny: path, survey))
         if mayDeny, let denial { ingresses.append(denial) }
       }
     }
@@ -68,7 +74,11 @@ struct AddedRoutes {
       }
       path.adopt(survey.traefik.routes[ingress.fullName] ?? [])
       let redirects = provider == .standard && ingress.asksForRedirect && path.role != .exposed
-      return redirects ? [path, path.redirect] : [path]
+      // Traefik chooses the TLS options by the host, and a host's own routes decide them.
+      let openHosts =
+        mayClose && path.role == .protected && ingress.hasTLSOptions(with: provider)
+        ? survey.tlsHosts.withoutOptions(below: path.host) : []
+      return [path] + (redirects ? [path.redirect] : []) + openHosts.map(path.exposed(on:))
     }
   }
 
@@ -83,19 +93,32 @@ struct AddedRoutes {
     let canLoseProtection =
       ingress.hasTLSOptions(with: path.provider) || ingress[nginx: "auth-type"] != nil
     return canLoseProtection && survey.traefik.settledRoutes(of: ingress) == nil
-      && survey.all["\(AddOnObjects.namespace)/\(path.name("deny"))"] != nil
+      && storedDenial(of: path, survey) != nil
   }
 
-  /// A denial with other TLS options than its host's would turn those off. That does no harm if
-  /// they are those of an Ingress that is closed as a whole.
-  private static func mayUseTLS(toDeny path: IngressPath, _ survey: IngressSurvey) -> Bool {
+  private static func storedDenial(of path: IngressPath, _ survey: IngressSurvey) -> Ingress? {
+    survey.all["\(AddOnObjects.namespace)/\(path.name("deny"))"]
+  }
+
+  /// Returns the TLS options of a denial; nil if any could turn off those of its host. That does no
+  /// harm if they are those of an Ingress that is closed as a whole.
+  private static func tlsOptions(toDeny path: IngressPath, _ survey: IngressSurvey) -> String? {
     let ingress = path.ingress
-    if path.role == .exposed, ingress.hasTLSOptions(with: path.provider),
-      survey.gaps[ingress.fullName]?.isAtDefaultBackend != true
-    {
-      return true
-    }
     let own = path.provider == .standard ? ingress[router: "tls.options"] ?? "" : ""
-    return survey.tlsHosts.options(of: path.host).isSubset(of: ["", own])
+    let ofHost = survey.tlsHosts.options(of: path.host)
+    if ofHost == [""] { return "" }
+    guard path.role == .exposed, ingress.hasTLSOptions(with: path.provider),
+      survey.gaps[ingress.fullName]?.isAtDefaultBackend != true
+    else { return ofHost.isSubset(of: ["", own]) ? own : nil }
+    // Traefik would drop a denial with options that it lacks.
+    let areLacking =
+      survey.traefik.routes[ingress.fullName]?.contains(where: \.lacksTLSOptions)
+      ?? (storedDenial(of: path, survey)?.hasTLSOptions(with: .standard) == false)
+    // An IngressRoute gets no denial, so it would be open once the options are created. Without a
+    // conflict, Traefik refuses all handshakes for the host.
+    let isShared =
+      ofHost == [own]
+      && survey.ingressRouteRules.contains { $0.tlsOptions == own && $0.mayMatch(host: path.host) }
+    return areLacking && !isShared ? "" : own
   }
 }

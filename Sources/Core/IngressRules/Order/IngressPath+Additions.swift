@@ -83,10 +83,10 @@ extension IngressPath {
   /// Returns an Ingress that answers its requests with 403; nil if no entry point is left for that.
   /// - Parameters:
   ///   - aliases: the further hosts that its Ingress serves.
-  ///   - mayUseTLS: false if a route for HTTPS could cost the host its TLS options.
-  func denial(priority: Int, isStrict: Bool, aliases: [String], mayUseTLS: Bool) -> Ingress? {
+  ///   - tlsOptions: empty for the default ones; nil if it must have no route for HTTPS.
+  func denial(priority: Int, isStrict: Bool, aliases: [String], tlsOptions: String?) -> Ingress? {
     let isClosed = role == .exposed
-    let places = mayUseTLS ? entryPoints : reach.intersection(["web"])
+    let places = tlsOptions != nil ? entryPoints : reach.intersection(["web"])
     guard !places.isEmpty else { return nil }
     var denial = answer(
       isClosed ? "deny" : "guard", on: [host] + (isClosed && !host.isEmpty ? aliases : []),
@@ -96,7 +96,7 @@ extension IngressPath {
     denial[router: "entrypoints"] = places.sorted().joined(separator: ",")
     if provider == .standard, ingress.asksForTLS {
       denial[router: "tls"] = "true"
-      denial[router: "tls.options"] = ingress[router: "tls.options"]
+      denial[router: "tls.options"] = tlsOptions == "" ? nil : tlsOptions
     }
     return denial
   }
@@ -125,6 +125,7 @@ extension IngressPath {
       // A path must begin with a slash, and `/{0}` matches the empty text.
       place = Ingress.Path("/{0}" + expression, type: Ingress.freeType, to: backend)
       route[router: "pathmatcher"] = "PathRegexp"
+      route[router: "rulesyntax"] = "default"
     }
     route.spec.ingressClassName = IngressController.classes[0]
     route.spec.rules = hosts.map { Ingress.Rule(host: $0, paths: [place]) }
@@ -136,11 +137,11 @@ extension IngressPath {
     guard provider == .nginx else {
       // The syntax of Traefik 2 has no such matcher.
       let needsOne = isStrict && shape.isNamedPrefix && ingress[router: "rulesyntax"] != "v2"
-      return needsOne ? shape.expression(isStrict: true) : nil
+      return needsOne ? shape.expression : nil
     }
     if role == .exposed, mayBePattern {
       return PathShape(path.path, .pattern, isForNginx: true).text
     }
-    return shape.matcher == .pattern || shape.isNamedPrefix ? shape.expression(isStrict: true) : nil
+    return shape.matcher == .pattern || shape.isNamedPrefix ? shape.expression : nil
   }
 }

@@ -15,7 +15,7 @@ struct IngressPath {
 
   let ingress: Ingress
   let provider: IngressProvider
-  let host: String
+  private(set) var host: String
   let path: Ingress.Path
   let shape: PathShape
   /// Equal for paths that keep the same strangers out.
@@ -37,6 +37,8 @@ struct IngressPath {
   private(set) var highest: Int
   /// The hosts that Traefik leaves out, although it is for any host.
   private(set) var excludedHosts: Set<String> = []
+  /// The priority at which Traefik lists its route, if that depends on more than its rule.
+  private var listedPriority: Int?
 
   init(
     _ place: HostPath, of ingress: Ingress, _ provider: IngressProvider, as role: Role,
@@ -116,6 +118,16 @@ struct IngressPath {
     return redirect
   }
 
+  /// Returns the part of a wildcard's path that is for HTTPS on one host, to be closed.
+  func exposed(on host: String) -> IngressPath {
+    var part = self
+    part.host = host
+    part.role = .exposed
+    part.entryPoints = ["websecure"]
+    part.rank[rank.count - 1] = 1
+    return part
+  }
+
   /// Takes Traefik's word where a version of it writes a longer rule than muster expects.
   mutating func adopt(_ routes: [TraefikRoute]) {
     let place = HostPath(host: host, path: path)
@@ -124,8 +136,14 @@ struct IngressPath {
       guard route.arguments(of: "PathPrefix", "PathRegexp").isEmpty == (shape.matcher == .exact)
       else { continue }
       highest = max(highest, route.priority ?? highest)
+      listedPriority = [listedPriority, route.priority].compactMap(\.self).min()
       excludedHosts = route.excludedHosts
     }
+  }
+
+  /// Returns whether Traefik ranks an IngressRoute at least as high. A doubt favours protection.
+  func loses(to rule: IngressRouteRule) -> Bool {
+    rule.priority >= listedPriority ?? (role == .protected && !rule.isProtected ? highest : lowest)
   }
 
   /// Returns false if no request matches both.

@@ -5,44 +5,64 @@ import TraefikReports
 
 /// One route of an IngressRoute.
 struct IngressRouteRule {
+  /// The requests of a path that a keeper matches.
+  enum Extent {
+    /// Those of whole segments, or those of the path's own rule.
+    case strict, loose
+    /// Those that Traefik's prefix matches beyond its segments, like `/api-keys` for `/api`.
+    case overreach
+  }
+
   let object: Manifest<Kinds.IngressRoute>
   /// An element of its `routes`.
   let route: JSONValue
   let priority: Int
   /// Empty if it may match any host.
   let hosts: [String]
+  let isProtected: Bool
+  /// Nil if it asks for more than one host and one path or prefix.
+  let shape: PathShape?
   private let entryPoints: Set<String>
-  /// Nil unless it is open, has no priority, and asks only for one host and a prefix.
-  private let openPrefix: String?
+  private let hasOwnPriority: Bool
+  /// Whether it has the syntax of Traefik 2.
+  private let hasOldSyntax: Bool
 
   /// Returns the routes of the users' IngressRoutes that are for this Traefik.
-  static func all(in objects: [Manifest<Kinds.IngressRoute>]) -> [IngressRouteRule] {
+  static func all(in objects: [Manifest<Kinds.IngressRoute>], _ flags: TraefikFlags)
+    -> [IngressRouteRule]
+  {
     objects.filter {
       !$0.metadata.isManaged(for: IngressRouteController.purpose)
         && ["", "traefik"].contains($0.metadata.annotations[Ingress.classAnnotation] ?? "")
     }.flatMap { object in
-      object.body["spec"]["routes"].elements.map { IngressRouteRule($0, of: object) }
+      object.body["spec"]["routes"].elements.map { IngressRouteRule($0, of: object, flags) }
     }
   }
 
-  private init(_ route: JSONValue, of object: Manifest<Kinds.IngressRoute>) {
+  private init(_ route: JSONValue, of object: Manifest<Kinds.IngressRoute>, _ flags: TraefikFlags) {
     let spec = object.body["spec"]
     let match = route["match"].text
     let parsed = TraefikRoute(["rule": route["match"]])
     let chosen = if case .number(let number) = route["priority"] { number } else { 0 }
     let names = parsed.arguments(of: "Host").map { $0.lowercased() }
-    let prefixes = parsed.arguments(of: "PathPrefix")
+    let shapes =
+      parsed.arguments(of: "PathPrefix").map { PathShape($0, .prefix) }
+      + parsed.arguments(of: "Path").map { PathShape($0, .exact) }
     let named = spec["entryPoints"].elements.map(\.text)
     self.object = object
     self.route = route
     priority = chosen == 0 ? match.utf8.count : chosen
     hosts = parsed.arguments(of: "HostRegexp").isEmpty ? names : []
     entryPoints = Set(named.isEmpty ? Ingress.usualEntryPoints : named)
+    hasOwnPriority = chosen != 0
+    isProtected = !route["middlewares"].elements.isEmpty || spec["tls"]["options"] != .null
+    let syntax = route["syntax"].text
+    hasOldSyntax = (syntax.isEmpty ? flags.all["core.defaultrulesyntax"]?.value : syntax) == "v2"
+    // In the old syntax, braces hold a pattern.
     let isSimple =
-      names.count == 1 && prefixes.count <= 1 && parsed.conditions.count == 1 + prefixes.count
-      && !match.contains("||")
-    let isOpen = route["middlewares"].elements.isEmpty && spec["tls"]["options"] == .null
-    openPrefix = isSimple && isOpen && chosen == 0 ? prefixes.first ?? "" : nil
+      names.count <= 1 && shapes.count <= 1 && !match.contains("||") && !match.contains("{")
+      && parsed.conditions.count == names.count + shapes.count
+    shape = isSimple ? shapes.first ?? PathShape("", .prefix) : nil
   }
 
   /// Its TLS options as an Ingress would name them, or empty for the default ones; nil if it has no
@@ -66,32 +86,28 @@ struct IngressRouteRule {
     mayMatch(host: path.host) && !entryPoints.isDisjoint(with: path.reach)
   }
 
-  /// Returns whether it is open, and less specific than a protected path: by a shorter prefix on
-  /// the same host, or by a wildcard.
+  /// Returns whether it is open, has no priority, and is less specific than a protected path: by
+  /// its host, or by a shorter prefix on the same host.
   func yields(to path: IngressPath) -> Bool {
-    guard let openPrefix, path.role == .protected || path.role == .exposed,
-      HostName.covers(hosts, path.host)
+    let host = hosts.first ?? ""
+    guard let shape, !isProtected, !hasOwnPriority,
+      path.role == .protected || path.role == .exposed,
+      host.isEmpty || HostName.covers(hosts, path.host)
     else { return false }
-    let shape = PathShape(openPrefix, .prefix)
     return mayOverlap(path) && shape.mayOverlap(path.shape)
-      && (hosts != [path.host] || shape.rank.lexicographicallyPrecedes(path.shape.rank))
+      && (host != path.host || shape.rank.lexicographicallyPrecedes(path.shape.rank))
   }
 
-  /// Returns a copy that matches only the requests of an addition, and has its priority.
-  func keeper(for addition: RouteOrder.Addition) -> Manifest<Kinds.IngressRoute> {
-    let path = addition.path
-    let isStrict = addition.isStrict || path.provider == .nginx
-    var conditions = [
-      "(\(route["match"].text))",
-      PathShape.call("PathRegexp", path.shape.expression(isStrict: isStrict)),
-    ]
-    if !path.host.isEmpty {
-      // With `Host`, the copy would count for the TLS options of that host.
-      let host = PathShape.escaped(path.host).replacing(#"\*"#, with: "[^.]+")
-      conditions.append(PathShape.call("HostRegexp", "^\(host)$"))
-    }
+  /// Returns a copy that matches only some requests of a path.
+  func keeper(for path: IngressPath, _ extent: Extent, priority: Int)
+    -> Manifest<Kinds.IngressRoute>
+  {
+    let conditions = [
+      "(\(route["match"].text))", condition(for: path.shape, extent), condition(for: path.host),
+    ].compactMap(\.self)
     let identity: JSONValue = [
       .string(object.metadata.name), route, .string(path.identity), .bool(path.role == .redirect),
+      .bool(extent == .overreach),
     ]
     var copy = Manifest<Kinds.IngressRoute>.managed(
       "muster-keep-\(identity.fingerprint)", in: object.metadata.namespace,
@@ -99,12 +115,31 @@ struct IngressRouteRule {
     copy.metadata.annotations["muster/for"] = object.metadata.name
     let narrowed = route.merged(with: [
       "match": .string(conditions.joined(separator: " && ")),
-      "priority": .number(addition.priority),
+      "priority": .number(priority),
     ])
     let shared = entryPoints.intersection(path.reach).sorted().map(JSONValue.string)
     copy.body["spec"] = object.body["spec"].merged(with: [
       "routes": [narrowed], "entryPoints": .array(shared),
     ])
     return copy
+  }
+
+  private func condition(for shape: PathShape, _ extent: Extent) -> String? {
+    // The old syntax has no matcher for a pattern, so the keeper takes all that begins like it.
+    if hasOldSyntax, shape.matcher == .pattern {
+      return PathShape(shape.stem, .prefix).condition(isStrict: false)
+    }
+    guard extent == .overreach else { return shape.condition(isStrict: extent == .strict) }
+    return [false, true].compactMap(shape.condition(isStrict:)).joined(separator: " && !")
+  }
+
+  /// With `Host`, the keeper would count for the TLS options of that host.
+  private func condition(for host: String) -> String? {
+    guard !host.isEmpty else { return nil }
+    let pattern =
+      hasOldSyntax
+      ? host.replacing("*", with: "{name:[^.]+}")
+      : "^\(PathShape.escaped(host).replacing(#"\*"#, with: "[^.]+"))$"
+    return PathShape.call("HostRegexp", pattern)
   }
 }

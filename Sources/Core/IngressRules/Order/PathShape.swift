@@ -33,26 +33,39 @@ struct PathShape {
       || other.matcher != .exact && stem.hasPrefix(other.stem) || text == other.text
   }
 
-  /// Returns a regular expression for it.
-  /// - Parameter isStrict: whether a prefix matches only whole segments, as Kubernetes specifies.
-  func expression(isStrict: Bool) -> String {
+  /// Returns false if it matches no request that goes on within the last segment of a prefix, as
+  /// `/api-keys` does after `/api`.
+  func mayMatch(beside prefix: PathShape, isStrict: Bool) -> Bool {
+    if stem.count > prefix.stem.count {
+      return stem.hasPrefix(prefix.stem) && !stem.hasPrefix(prefix.stem + "/")
+    }
+    let endsSegment = matcher == .prefix && (isStrict || text.hasSuffix("/"))
+    return matcher != .exact && prefix.stem.hasPrefix(endsSegment ? stem + "/" : stem)
+  }
+
+  /// A regular expression for it, in which a prefix matches only whole segments.
+  var expression: String {
     switch matcher {
     case .pattern: text
     case .exact: "^\(Self.escaped(text))$"
-    case .prefix: isStrict ? "^\(Self.escaped(stem))(/|$)" : "^\(Self.escaped(text))"
+    case .prefix: "^\(Self.escaped(stem))(/|$)"
     }
+  }
+
+  /// Returns Traefik's condition for it; nil for any path.
+  /// - Parameter isStrict: whether a prefix matches only whole segments, as Kubernetes specifies.
+  func condition(isStrict: Bool) -> String? {
+    if isStrict, isNamedPrefix {
+      return "(\(Self.call("Path", stem)) || \(Self.call("PathPrefix", stem + "/")))"
+    }
+    let name = matcher == .exact ? "Path" : matcher == .prefix ? "PathPrefix" : "PathRegexp"
+    return text.isEmpty ? nil : Self.call(name, text)
   }
 
   /// Returns the length of Traefik's rule for it on a host, which is the route's priority.
   func ruleLength(on host: String, isStrict: Bool) -> Int {
-    var parts = host.isEmpty ? [] : [Self.call("Host", host)]
-    if isStrict, isNamedPrefix {
-      parts.append("(\(Self.call("Path", stem)) || \(Self.call("PathPrefix", stem + "/")))")
-    } else if !text.isEmpty {
-      let name = matcher == .exact ? "Path" : matcher == .prefix ? "PathPrefix" : "PathRegexp"
-      parts.append(Self.call(name, text))
-    }
-    return parts.joined(separator: " && ").utf8.count
+    [host.isEmpty ? nil : Self.call("Host", host), condition(isStrict: isStrict)]
+      .compactMap(\.self).joined(separator: " && ").utf8.count
   }
 
   /// Returns one condition of a rule of Traefik.

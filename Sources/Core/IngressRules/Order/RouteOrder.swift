@@ -13,8 +13,8 @@ struct RouteOrder {
   struct Addition {
     enum Kind {
       case copy, denial, redirect
-      /// Keeps the requests that a route of an IngressRoute has won from the path.
-      case keeper(IngressRouteRule)
+      /// Keeps some requests of the path with a route of an IngressRoute.
+      case keeper(IngressRouteRule, IngressRouteRule.Extent)
     }
 
     let kind: Kind
@@ -44,8 +44,8 @@ struct RouteOrder {
     byHost = Dictionary(grouping: paths, by: \.host)
     self.rules = rules.sorted { $0.priority < $1.priority }
     for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
-      let top = place(path)
-      placed[path.host, default: []].append(Placed(path: path, top: max(top, path.highest)))
+      let top = max(place(path), undoOverreach(of: path))
+      placed[path.host, default: []].append(Placed(path: path, top: top))
     }
   }
 
@@ -92,20 +92,51 @@ struct RouteOrder {
       additions.append(Addition(kind: kind, path: path, priority: top, isStrict: isStrict))
       if case .copy = kind { top = path.highestOfCopy(at: top) }
     }
-    for rule in rules
-    where path.lowest <= rule.priority && rule.priority <= top && rule.mayOverlap(path)
-      && !rule.yields(to: path)
-    {
+    let winners = rules.filter {
+      path.loses(to: $0) && $0.mayOverlap(path) && !$0.yields(to: path)
+    }
+    return keep(winners, isStrict || path.provider == .nginx ? .strict : .loose, of: path, top)
+  }
+
+  /// Stacks keepers above a priority, for the rules that stand below it or below another keeper.
+  /// Returns the highest priority.
+  private mutating func keep(
+    _ rules: [IngressRouteRule], _ extent: IngressRouteRule.Extent, of path: IngressPath, _ bar: Int
+  ) -> Int {
+    var top = bar
+    for rule in rules where rule.priority <= top {
       top += 1
-      additions.append(Addition(kind: .keeper(rule), path: path, priority: top, isStrict: isStrict))
+      additions.append(
+        Addition(kind: .keeper(rule, extent), path: path, priority: top, isStrict: false))
     }
     return top
   }
 
+  /// Traefik's prefix `/api` also takes `/api-keys`. This returns such requests to a protected
+  /// IngressRoute that is next in line for them. Returns the highest priority for the path.
+  private mutating func undoOverreach(of path: IngressPath) -> Int {
+    guard path.isLoose, !path.path.path.hasSuffix("/"),
+      path.role == .open || path.role == .protected
+    else { return path.highest }
+    let others = placed(for: path.host).filter {
+      $0.path.shape.mayMatch(beside: path.shape, isStrict: true)
+    }
+    let next = rules.filter { rule in
+      rule.mayOverlap(path) && rule.shape?.mayMatch(beside: path.shape, isStrict: false) != false
+    }.drop { rule in
+      !rule.isProtected || others.contains { $0.top >= rule.priority && rule.mayOverlap($0.path) }
+    }
+    return keep(Array(next), .overreach, of: path, path.highest)
+  }
+
+  /// Returns the paths so far that match all requests for a host.
+  private func placed(for host: String) -> [Placed] {
+    Set([host, HostName.wildcard(above: host), ""]).sorted().flatMap { placed[$0] ?? [] }
+  }
+
   /// Returns the less specific paths that a path has to rise above.
   private func rivals(of path: IngressPath) -> [Placed] {
-    let hosts = Set([path.host, HostName.wildcard(above: path.host), ""])
-    return hosts.sorted().flatMap { placed[$0] ?? [] }.filter { rival in
+    placed(for: path.host).filter { rival in
       Self.threatens(rival, path) && rival.path.rank != path.rank && path.mayOverlap(rival.path)
         && Self.yields(rival, to: path)
     }
@@ -141,7 +172,7 @@ struct RouteOrder {
   private func competitors(of path: IngressPath) -> [Int] {
     guard path.role == .protected else { return [] }
     let open = rules.filter { $0.yields(to: path) }.map(\.priority)
-    let hosts = byHost.filter { HostName.covers([path.host], $0.key) }
+    let hosts = byHost.filter { path.host.isEmpty || HostName.covers([path.host], $0.key) }
     let loose = hosts.values.flatMap { neighbours in
       neighbours.filter { other in
         other.isLoose && path.rank.lexicographicallyPrecedes(other.rank)

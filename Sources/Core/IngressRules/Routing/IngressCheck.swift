@@ -17,6 +17,17 @@ struct IngressCheck {
 
   /// For one that is not for muster's Traefik. Returns nil if another controller may serve it.
   func lackOfController(_ pass: ControllerPass) -> IngressProblem? {
+    // Its address may be from the time when muster's Traefik served it.
+    let label = IngressProviders.otherClassLabel
+    if providers.isOn, ingress.metadata.labels[label] == IngressProviders.unconfirmed,
+      !ingress.isSolver
+    {
+      return IngressProblem(
+        of: ingress,
+        "is not served by muster's Traefik, since it has the class \(quoted(ingress.className)). "
+          + "If a second Traefik serves it, give it the label \(label)=true",
+        fix: ingress.changeOfClass(to: IngressController.classes[0], kubectl: pass.kubectl))
+    }
     guard ingress.status.loadBalancer.ingress.isEmpty else { return nil }
     if providers.classes.isEmpty {
       return unserved("the cluster has no ingress controller", fix: "muster enable ingress")

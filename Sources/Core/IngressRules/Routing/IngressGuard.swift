@@ -6,6 +6,9 @@ import PlainText
 /// Keeps out the Ingresses for which Traefik has no safe answer.
 enum IngressGuard {
   private static let policyName = "muster-ingress-guard"
+  /// The API server takes no expression of 100,000 characters. A denial closes what a host beyond
+  /// this limit lets in.
+  private static let hostListLimit = 80_000
 
   /// Returns the class with which an annotation works, along with the others of its Ingress; nil if
   /// there is none.
@@ -62,6 +65,7 @@ enum IngressGuard {
         + "variables.isNginx ? \(list(IngressProtection.ignored(by: .nginx))) : []",
       "ignored":
         "variables.suspects.filter(key, \(restricts("variables.given")))",
+      "hosts": map(of: tlsHosts),
     ]
     let rule: JSONValue = [
       "apiGroups": ["networking.k8s.io"], "apiVersions": ["v1"],
@@ -70,7 +74,7 @@ enum IngressGuard {
     let spec: JSONValue = [
       "matchConstraints": ["resourceRules": [rule]],
       "variables": .array(variables.map { ["name": .string($0), "expression": .string($1)] }),
-      "validations": .array([ignoredProtection, lookaround] + otherTLSOptions(tlsHosts)),
+      "validations": .array([ignoredProtection, lookaround, otherTLSOptions]),
     ]
     objects.keep(Kinds.AdmissionPolicy.self, named: policyName, ["spec": spec], &pass)
     objects.keep(
@@ -122,39 +126,53 @@ enum IngressGuard {
     ]
   }
 
-  /// Refuses an Ingress that comes to a host with other TLS options than those in force. One that
-  /// has the host already may change, so that all Ingresses of a host can get new options.
-  private static func otherTLSOptions(_ hosts: TLSHosts) -> [JSONValue] {
-    let entries = hosts.inForce.filter { host, options in
+  /// Returns the TLS options in force by their hosts, in the language of admission policies.
+  private static func map(of hosts: TLSHosts) -> String {
+    let known = hosts.inForce.filter { host, options in
       HostName.fitsRule(host)
         && options.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "./@_-".contains($0)) }
-    }.map { "'\($0)': '\($1)'" }.sorted()
-    guard !entries.isEmpty else { return [] }
+    }
+    var text = "'': ''"
+    // The hosts with options come first.
+    for (host, options) in known.sorted(by: { ($0.value, $0.key) > ($1.value, $1.key) })
+    where text.utf8.count < hostListLimit {
+      text += ", '\(host)': '\(options)'"
+    }
+    return "{\(text)}"
+  }
+
+  /// Refuses an Ingress that comes to a host with other TLS options than those in force. One that
+  /// has the host already may change, so that all Ingresses of a host can get new options.
+  private static var otherTLSOptions: JSONValue {
     func given(_ key: String, or fallback: String = "") -> String {
       "variables.given[?'\(key)'].orValue('\(fallback)')"
     }
     let router = Ingress.traefikPrefix + "router."
+    let isSolver = "object.metadata.?labels[?'\(Ingress.solverLabel)'].hasValue()"
     let isSecure =
-      "(variables.isNginx && \(given(Ingress.nginxPrefix + "canary")) != 'true' || "
-      + "variables.isStandard && \(given(router + "entrypoints", or: "websecure"))"
-      + ".contains('websecure'))"
+      "(variables.isNginx && \(given(Ingress.nginxPrefix + "canary")) != 'true' && "
+      + "\(given(Ingress.nginxPrefix + "ssl-passthrough")) != 'true' || "
+      + "variables.isStandard && !\(isSolver) && "
+      + "\(given(router + "entrypoints", or: "websecure")).contains('websecure'))"
+    let named = given(router + "tls.options")
     let own =
-      "(!variables.isNginx ? \(given(router + "tls.options")) : "
+      "(!variables.isNginx ? (\(named) == 'default' ? '' : \(named)) : "
       + "\(given(Ingress.nginxPrefix + "auth-tls-secret")) == '' ? '' : "
       + "request.namespace + '/' + request.name)"
     let conflicts =
       "object.spec.?rules.orValue([]).filter(rule, has(rule.host) && has(rule.http) && "
-      + "{\(entries.joined(separator: ", "))}[?rule.host].orValue(\(own)) != \(own) && "
+      + "variables.hosts[?rule.host].orValue(\(own)) != \(own) && "
       + "(oldObject == null || !oldObject.spec.?rules.orValue([]).exists(old, "
       + "old.?host.orValue('') == rule.host)))"
     let message =
-      "\(conflicts)[0].host + ' has client certificates or TLS options, which Traefik would turn "
-      + "off for an Ingress with other ones. Add the paths to the Ingress that has them, or give "
-      + "this one the same router.tls.options, or router.entrypoints: web'"
-    let validation: JSONValue = [
+      "\(conflicts)[0].host + ' has routes with other client certificates or TLS options than this "
+      + "Ingress, and Traefik would use none of them. ' + (\(isSolver) ? "
+      + "'In the issuer, give the solver ingressClassName: traefik' : "
+      + "'Put all paths of that host into one Ingress, or give all its Ingresses the same "
+      + "router.tls.options, or give those without any router.entrypoints: web')"
+    return [
       "expression": "!\(isSecure) || \(isOwnRoute) || size(\(conflicts)) == 0",
       "messageExpression": .string(message),
     ]
-    return [validation]
   }
 }

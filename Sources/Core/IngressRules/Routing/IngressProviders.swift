@@ -12,6 +12,8 @@ struct IngressProviders {
   static let standardController = "traefik.io/ingress-controller"
   /// Traefik takes every class of its controller, but no Ingress with this label.
   static let otherClassLabel = "muster/other-class"
+  /// muster gives the label this value. With any other, the owner has confirmed it.
+  static let unconfirmed = "unconfirmed"
   static let middlewareDefinitions =
     "https://raw.githubusercontent.com/traefik/traefik/v3.7/docs/content/reference/"
     + "dynamic-configuration/kubernetes-crd-definition-v1.yml"
@@ -94,7 +96,7 @@ struct IngressProviders {
         isOurs == (ingress.metadata.labels[Self.otherClassLabel] != nil)
       else { continue }
       pass.update(ingress, to: "label the Ingress \(ingress.fullName) by its class") {
-        $0.metadata.labels[Self.otherClassLabel] = isOurs ? nil : "true"
+        $0.metadata.labels[Self.otherClassLabel] = isOurs ? nil : Self.unconfirmed
       }
     }
   }

@@ -7,8 +7,10 @@ import Projections
 /// One look at the users' Ingresses, which finds what is wrong with each.
 struct IngressSurvey {
   let all: ObjectList<Ingress>
-  /// Those that are not muster's own.
+  /// Those that are neither muster's own nor among `solvers`.
   let ingresses: [Ingress]
+  /// cert-manager's Ingresses for the standard provider.
+  let solvers: [Ingress]
   let providers: IngressProviders
   let traefik: TraefikObservation
   let flags: TraefikFlags
@@ -28,9 +30,11 @@ struct IngressSurvey {
     self.all = all
     self.providers = providers
     self.traefik = traefik
-    ingresses = all.filter { !$0.isOwnRoute }
+    let isSolver = { (each: Ingress) in each.isSolver && providers.provider(of: each) == .standard }
+    ingresses = all.filter { !$0.isOwnRoute && !isSolver($0) }
+    solvers = all.filter(isSolver)
     flags = TraefikFlags(in: pass.cluster.setup)
-    ingressRouteRules = IngressRouteRule.all(in: ingressRoutes)
+    ingressRouteRules = IngressRouteRule.all(in: ingressRoutes, flags)
     tlsHosts = TLSHosts(ingresses, ingressRouteRules, providers)
     verdict = TraefikVerdict(of: traefik, providers)
     proxies = TrustedProxies(flags)

@@ -36,8 +36,11 @@ struct TLSHosts {
     byHost[host] ?? byHost[HostName.wildcard(above: host)] ?? []
   }
 
-  /// The hosts whose routes agree on other options than the default ones.
-  var inForce: [String: String] {
-    byHost.compactMapValues { $0.count == 1 && $0 != [""] ? $0.first : nil }
+  /// Returns the hosts below a wildcard whose own routes have the default options.
+  func withoutOptions(below wildcard: String) -> [String] {
+    byHost.filter { $0.value == [""] && HostName.wildcard(above: $0.key) == wildcard }.keys.sorted()
   }
+
+  /// The hosts whose routes agree on their options.
+  var inForce: [String: String] { byHost.compactMapValues { $0.count == 1 ? $0.first : nil } }
 }

@@ -41,7 +41,8 @@ package struct TraefikPod {
       "\(uploadTimeout.wholeSeconds)s",
     // Otherwise another application gets the requests while one has no ready pod.
     "providers.kubernetesingress.allowemptyservices": "true",
-    "providers.kubernetesingress.labelselector": "!\(IngressProviders.otherClassLabel)",
+    "providers.kubernetesingress.labelselector":
+      "!\(IngressProviders.otherClassLabel),!\(Ingress.solverLabel)",
     "providers.file.directory": directory,
   ]
 

@@ -73,6 +73,11 @@ struct TraefikVerdict {
   ) -> ProtectionGap? {
     guard let routes = traefik.settledRoutes(of: ingress) else { return nil }
     let edit = pass.command("edit", ingress)
+    if routes.contains(where: \.lacksTLSOptions) {
+      return ProtectionGap(
+        reason: "its TLS options do not exist", fix: "create that TLSOption, or correct it: \(edit)"
+      )
+    }
     if ingress.hasTLSOptions(with: provider), let error = tlsConflict(of: routes, among: all) {
       return ProtectionGap(
         reason: "its host has lost its client certificates or TLS options. Traefik says: \(error)",
