@@ -606,7 +606,7 @@ let laws: [Target] = [
     "Tests/Node/NodeTests",
     [
       "AgentAPI", "Basics", "Certificates", "EventHistory", "Hooks", "Membership", "NodeFiles",
-      "NodeOptions", "Platform", "Schema", "TestSupport",
+      "NodeOptions", "Platform", "Projections", "Schema", "TestSupport",
     ]),
   tests(
     "Tests/Kubernetes/ComponentsTests",

@@ -34,11 +34,36 @@ package struct VolumeQueries: FeatureOperation {
     guard claim == nil else { return list }
     await correctInheritedAges(in: &list, cluster)
     list.addDeleted(in: cluster.setup, at: .now)
+    if list.volumes.contains(where: { $0.restore != nil }) {
+      list.fenceHooks = await fenceHooks(in: cluster)
+    }
     list.copies = []
     for (node, inventory) in inventories.sorted(by: { $0.key < $1.key }) {
       add(inventory, of: node, to: &list, cluster)
     }
     return list
+  }
+
+  private func fenceHooks(in cluster: Cluster) async -> [FenceHookState] {
+    await withTaskGroup(of: FenceHookState.self) { calls in
+      for server in cluster.controlPlane {
+        calls.addTask {
+          let state = cluster.setup.isDown(server) ? nil : await fenceHook(of: server)
+          return state ?? FenceHookState(on: server.name, .unknown)
+        }
+      }
+      return await calls.reduce(into: []) { $0.append($1) }.sorted { $0.node < $1.node }
+    }
+  }
+
+  private func fenceHook(of server: Member) async -> FenceHookState? {
+    do {
+      return try await agent.call(API.replica, at: NodeAddress(server), timeout: .seconds(3))
+        .fenceHook
+    } catch {
+      logger.debug("\(server.name) does not say whether it has a fence hook: \(error)")
+      return nil
+    }
   }
 
   /// Adds the directories that a node has beside its volumes.

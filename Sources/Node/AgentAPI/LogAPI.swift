@@ -58,6 +58,8 @@ package struct ReplicaAnswer: Codable, Sendable {
   package var damage: String?
   /// Alerts that are not in the log; nil from earlier versions.
   package var alerts: [Alert]?
+  /// Nil from release 0.7.0.
+  package var fenceHook: FenceHookState?
 
   package init(
     name: String, applied: UInt64, hash: String? = nil, digests: DigestsAnswer,

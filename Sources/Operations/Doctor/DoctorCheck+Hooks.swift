@@ -3,6 +3,7 @@
 import Hooks
 import Membership
 import PlainText
+import Projections
 
 extension DoctorCheck {
   static let hooks = [
@@ -47,6 +48,23 @@ extension DoctorCheck {
       let files = facts.files.count { $0.path.hasPrefix("bundle/") && $0.kind == .file }
       return .pass(
         files == 0 ? "none" : "\(counted(files, "file")) in bundle/")
+    },
+    onFiles("HOOK-04", "fence hooks") { facts in
+      guard let own = facts.fenceHook else { return .skip("only servers run one") }
+      let all = [own] + facts.peers.compactMap(\.fenceHook)
+      if let hook = all.first(where: { $0.state == .unusable }) {
+        let finding = escapedForDisplay("\(hook.node) cannot run its hook: \(hook.problem ?? "")")
+        let place = hook == own ? "" : "on \(hook.node): "
+        return hook.fix.map { .warn(finding, fix: escapedForDisplay(place + $0)) }
+          ?? .warn(finding, next: escapedForDisplay("\(place)head -n 1 \(facts.path("fence"))"))
+      }
+      let ready = all.filter { $0.state == .ready }.map { escapedForDisplay($0.node) }
+      let missing = all.filter { $0.state == .missing }.map { escapedForDisplay($0.node) }
+      guard let source = ready.first else { return .pass("none, so only muster fence fences") }
+      guard !missing.isEmpty else { return .pass("it can run on \(shortList(ready))") }
+      return .warn(
+        "there is none on \(shortList(missing)), and only the leader's runs: copy it from \(source)",
+        next: (source == own.node ? "" : "on \(source): ") + "cat \(facts.path("fence"))")
     },
   ]
 }

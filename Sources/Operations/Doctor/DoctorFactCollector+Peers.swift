@@ -94,6 +94,7 @@ extension DoctorFactCollector {
       } else if let answer = try? JSON.decode(ReplicaAnswer.self, bytes) {
         peer.version = answer.version
         peer.applied = answer.applied
+        peer.fenceHook = answer.fenceHook
         peer.alerts = answer.alerts ?? []
         peer.clockError = .milliseconds(((answered - asked).wholeMilliseconds + 1) / 2)
         peer.clockOffset = answer.clock.map {

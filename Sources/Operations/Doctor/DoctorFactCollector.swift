@@ -160,6 +160,9 @@ struct DoctorFactCollector: Sendable {
     }
     if facts.node.value != nil { facts.kubernetes = DoctorFiles.kubernetes(directory) }
     if HookDirectory.exists(directory) { facts.hooks = HookDirectory(directory) }
+    if let node = facts.node.value, facts.isControlPlane {
+      facts.fenceHook = FenceHook.state(in: directory, of: node.name)
+    }
     facts.hookLedger = readResult { try HookLedger.load(directory) }
     for role in NodeRole.allCases {
       do {

@@ -96,6 +96,7 @@ struct DoctorFacts: Sendable {
     /// The maximum error of that measurement.
     var clockError = Duration.zero
     var alerts: [Alert] = []
+    var fenceHook: FenceHookState?
   }
   /// A TCP port that a process listens on.
   struct ListeningPort: Sendable, Hashable {
@@ -201,6 +202,8 @@ struct DoctorFacts: Sendable {
   var kubernetes: KubernetesFacts?
   /// The content of hooks.d; nil if there is no such directory.
   var hooks: HookDirectory?
+  /// Nil unless this node is a server.
+  var fenceHook: FenceHookState?
   var hookLedger: ReadResult<HookLedger> = .absent
   /// Why joining nodes cannot receive their files, for each role with a problem.
   var bundleProblems: [String] = []

@@ -170,6 +170,13 @@ extension DoctorTests {
     },
     DoctorCase("HOOK-02", .fail) { $0.hookLedger = .unusable("hooks.json is damaged") },
     DoctorCase("HOOK-03", .fail) { $0.bundleProblems = ["a.key is a symbolic link"] },
+    DoctorCase("HOOK-04", .warn) {
+      $0.fenceHook = FenceHookState(on: "n1", .unusable, problem: "it is open", fix: "chmod go-w a")
+    },
+    DoctorCase("HOOK-04", .warn) {
+      $0.fenceHook = FenceHookState(on: "n1", .ready)
+      $0.peers[0].fenceHook = FenceHookState(on: "n2", .missing)
+    },
     DoctorCase("DISK-01", .fail) { $0.filesystem?.free = 1 << 20 },
     DoctorCase("DISK-01", .warn) { $0.filesystem?.free = 1 << 29 },
     DoctorCase("DISK-02", .fail) { $0.filesystem?.freeInodes = 9 },

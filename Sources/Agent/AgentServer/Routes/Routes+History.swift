@@ -72,11 +72,13 @@ extension Routes {
     } catch {
       damage = damage ?? error.text
     }
-    return ReplicaAnswer(
+    var answer = ReplicaAnswer(
       name: agent.settings.name, applied: applied, hash: hash?.description,
       digests: digests, version: Version.program, clock: Timestamp.now.milliseconds,
       fill: space?.fill, diskFree: space?.diskFree, polls: node.appliedState.polls,
       verified: examination?.intactThrough, damage: damage, alerts: agent.board.alerts)
+    answer.fenceHook = FenceHook.state(in: agent.directory, of: agent.settings.name)
+    return answer
   }
 
   /// Compares all replicas at the lowest index that each answering node has applied.

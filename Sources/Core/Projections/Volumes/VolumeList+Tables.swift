@@ -18,6 +18,7 @@ extension VolumeList {
     tables += volumes.compactMap { Self.table(ofBackups: $0, title: "BACKUP") }
     let others = [
       annotationTable,
+      Self.table(["SERVER", "FENCE HOOK"], (fenceHooks ?? []).map { [$0.node, $0.words] }),
       Self.table(["CLAIM", "PROBLEM"], notSaved.map { [$0.claim, "not saved: \($0.reason)"] }),
       Self.table(
         ["UNUSED FOLDER", "NODE", "CLAIM"], strays.map { [$0.path, $0.node, $0.claim ?? "-"] }),

@@ -182,6 +182,8 @@ package struct VolumeList: Codable, Sendable {
   package var strays: [Stray] = []
   /// Nil in the list of one claim.
   package var copies: [Copy]?
+  /// One for each server; nil unless a claim asks for a restore, and in the list of one claim.
+  package var fenceHooks: [FenceHookState]?
   /// What a total loss costs beyond the ages of the rows; nil if it costs nothing more.
   package var clusterStake: String?
 
