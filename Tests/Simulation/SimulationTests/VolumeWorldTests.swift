@@ -31,7 +31,8 @@ import Testing
       seen.isSuperset(of: [
         "restored by itself", "held a restore back", "cut off", "found unchanged",
         "returned while copying", "returned while stopping", "returned while installing",
-        "took an offer back",
+        "took an offer back", "no node took a pod", "the target stalled", "rebooted in order",
+        "gave up a machine that stayed off",
       ]))
   }
 

@@ -182,6 +182,10 @@ package struct AutomaticRestore: Sendable {
     guard !OutageWatch.mayBeAway(member.id, in: cluster) else {
       throw Obstacle(reason: "\(member.name) is in maintenance, or being rebooted")
     }
+    let since = cluster.setup.failover.outages[member.id]?.since ?? facts.now
+    guard !cluster.excusesAbsence(of: member.id, since: since, at: facts.now) else {
+      throw Obstacle(reason: "planned work may keep \(member.name) away for some minutes")
+    }
     let needed = cluster.voters.count / 2 + 1
     let others = cluster.nodes(.voter).filter { $0.id != member.id }
     let keepsQuorum =

@@ -20,6 +20,10 @@ struct VolumeDeaths {
   var offered: Set<UInt64> = []
   /// Until when no pod of an application starts on restored data, and whether it gets a node.
   var obstacles: [String: (end: Int64, isScheduled: Bool)] = [:]
+  /// What the machines that were shut down in order have announced.
+  var stops: [NodeID: Trouble] = [:]
+  /// Until then, the target answers no request.
+  var stallEnd: Int64 = 0
 }
 
 extension VolumeWorld {
@@ -85,6 +89,7 @@ extension VolumeWorld {
     guard !cluster.setup.failover.outages.isEmpty else { return }
     for restore in automaticRestores where !hasFaults || dice.chance(percent: 60) {
       guard let machine = machines.first(where: { $0.id == restore.member.id }) else { continue }
+      if [.fence, .restore].contains(restore.step) { requireNoReboot(of: machine) }
       switch restore.step {
       case .fence: fence(machine, in: restore.outage ?? 0)
       case .restore: begin(restore, leaving: machine)
@@ -139,6 +144,7 @@ extension VolumeWorld {
     guard let transfer = offer(to: application), let obstacle = deaths.obstacles[application.name],
       obstacle.end > now, !obstacle.isScheduled
     else { return [] }
+    counts["no node took a pod", default: 0] += 1
     return [cluster.name(of: transfer.to)]
   }
 
@@ -183,16 +189,18 @@ extension VolumeWorld {
     }
   }
 
-  /// Checks a restore that takes effect without a pod, or is offered to the pods.
-  func requireAcceptedLoss(of application: Application, at version: Int, in group: UInt64) {
-    guard let (source, versionAtStart) = deaths.sources[group] else {
-      // What an operator has restored supersedes the promise.
-      deaths.promises[application.name] = nil
-      return
-    }
-    guard !deaths.offered.contains(group) else {
+  /// Only an operator's restore may give writes up before a pod has started on its data.
+  func noteArrivalWithoutPod(of application: Application, in group: UInt64) {
+    guard deaths.sources[group] == nil else {
       return fail("\(application.name) loses writes, although no pod has started on its backup")
     }
+    // What an operator has restored supersedes the promise.
+    deaths.promises[application.name] = nil
+  }
+
+  /// Checks a restore that is offered to the pods.
+  private func requireAcceptedLoss(of application: Application, at version: Int, in group: UInt64) {
+    guard let (source, versionAtStart) = deaths.sources[group] else { return }
     counts["restored by itself", default: 0] += 1
     guard Member.isGone(source.name, in: cluster),
       application.version == versionAtStart || !source.strandedApplications.isEmpty
@@ -205,8 +213,8 @@ extension VolumeWorld {
     )
   }
 
-  /// Without faults, an idle application gets only the regular backups, and one whose machine dies
-  /// for good runs again soon.
+  /// After a last stall, each application gets the backups that it asks for, and an idle one only
+  /// the regular ones. One whose machine dies for good runs again soon.
   func requireReturnAfterDeath() {
     let busy = applications[1]
     let idle = applications[2]
@@ -216,6 +224,8 @@ extension VolumeWorld {
     workload.rottenShares = [:]
     workload.failedTrials = [:]
     run(for: 4 * Self.interval)
+    stallTarget(for: Self.interval)
+    run(for: Self.interval + 6 * Self.tick)
     let before = counts
     run(for: 2 * Self.interval)
     for (application, expected) in [(busy, 5...12), (idle, 1...3)] {

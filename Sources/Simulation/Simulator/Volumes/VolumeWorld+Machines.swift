@@ -105,8 +105,10 @@ extension VolumeWorld {
       machine.strandedApplications = []
       let fence = cluster.setup.failover.outages[machine.id]?.fence
       append(.failover(.up(machine.id, fence: fence ?? 0)))
+      endReboot(of: machine)
     }
-    for work in machine.jobs where !work.steps.isEmpty && work.hangsUntil <= now {
+    for work in machine.jobs
+    where !work.steps.isEmpty && work.hangsUntil <= now && !isStalled(work.job) {
       let step = work.steps.removeFirst()
       work.result.problem = hasFaults && dice.chance(percent: 8) ? "the disk fails" : step(work)
       if work.result.problem != nil { work.steps = [] }

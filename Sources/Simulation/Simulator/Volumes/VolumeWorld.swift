@@ -19,13 +19,13 @@ package final class VolumeWorld {
       noLastPass, optedOutHoldsBack, trialNamesNoRepository, clusterBackupIsTrusted
     // These need a world with deaths.
     case fenceLeavesPowerOn, restoresGoAlone, olderBackupWillDo, changesAreOverlooked,
-      returnIsIgnored, boundPodCounts
+      returnIsIgnored, boundPodCounts, rebootIsUnannounced
 
     /// Whether it lies in the restores that muster begins by itself.
     package var needsDeaths: Bool {
       [
         .fenceLeavesPowerOn, .restoresGoAlone, .olderBackupWillDo, .changesAreOverlooked,
-        .returnIsIgnored, .boundPodCounts,
+        .returnIsIgnored, .boundPodCounts, .rebootIsUnannounced,
       ].contains(self)
     }
   }
@@ -90,7 +90,10 @@ package final class VolumeWorld {
     hasFaults = true
     while now < duration / second, violation == nil {
       injectFaults()
-      if hasDeaths { injectDeaths() }
+      if hasDeaths {
+        injectDeaths()
+        injectPauses()
+      }
       if dice.chance(percent: 5) { giveCommand() }
       if dice.chance(percent: 8) { live() }
       step()
@@ -159,18 +162,12 @@ package final class VolumeWorld {
     {
       return false
     }
-    let index = cluster.lastIndex + 1
-    let envelope = Envelope(
-      time: max(wallTime, cluster.lastTime), command: CommandID(high: 1, low: index),
-      fingerprint: 0, actor: "n1", event: .setup(event))
-    guard cluster.evolve(RecordedEvent(index: index, term: 1, envelope: envelope)) == nil else {
-      return false
-    }
+    guard record(.setup(event)) else { return false }
     if case .volume(.advanced(let step)) = event {
       counts["\(step.from) to \(step.to)", default: 0] += 1
       if step.concernsOffer || step.to == .failed { noteOffer(step) }
-      if step.to == .arrived, let (application, version) = restores[step.group] {
-        requireAcceptedLoss(of: application, at: version, in: step.group)
+      if step.to == .arrived, let (application, _) = restores[step.group] {
+        noteArrivalWithoutPod(of: application, in: step.group)
         takeEffect(step.group)
       }
     }
@@ -178,6 +175,16 @@ package final class VolumeWorld {
     if case .volume(.moving(let transfer)) = event { suspendBackups(for: transfer) }
     if case .volume(.placed(let placement)) = event { endTrial(with: placement) }
     return true
+  }
+
+  /// Returns false if the event contradicts the log.
+  @discardableResult
+  func record(_ event: Event) -> Bool {
+    let index = cluster.lastIndex + 1
+    let envelope = Envelope(
+      time: max(wallTime, cluster.lastTime), command: CommandID(high: 1, low: index),
+      fingerprint: 0, actor: "n1", event: event)
+    return cluster.evolve(RecordedEvent(index: index, term: 1, envelope: envelope)) == nil
   }
 
   /// Gives up the writes that the backup of a restore lacks.
