@@ -113,7 +113,7 @@ package struct MachineFencer: NodeOperation {
       .setUp(.failover(event)), id: .generate(), actor: settings.name, timeout: .seconds(2))
   }
 
-  /// Records a person's word that a machine is off, and returns a sentence about it.
+  /// Records a person's word that a machine is off or its disk dead, and returns what follows.
   package func fence(_ request: FenceRequest, actor: String) async throws -> String {
     let installer = SettingsInstaller(agent)
     let (node, cluster) = try await installer.confirmed(to: "fence a node")
@@ -129,7 +129,9 @@ package struct MachineFencer: NodeOperation {
         .refused)
     }
     guard outage?.fence == nil else { return "\(member.name) is fenced already.\n" }
-    let silence = try await requireSilence(of: member, node, isDown: outage != nil)
+    let hasDeadDisk = agent.failover.signs.value.deadDisks.contains(member.id)
+    let silence =
+      hasDeadDisk ? .zero : try await requireSilence(of: member, node, isDown: outage != nil)
     if outage == nil {
       let since = Timestamp.now - .seconds(silence.wholeSeconds)
       // The leader may have been first.
@@ -143,7 +145,8 @@ package struct MachineFencer: NodeOperation {
     let claims = node.kubernetes.value?.claims(on: member.name, in: cluster) ?? []
     return "\(member.name) is fenced, and its pods start elsewhere"
       + (claims.isEmpty ? "" : ", but for those of \(shortList(claims)), whose data is only there")
-      + ". When it is switched on again, it comes back by itself.\n"
+      + ". When \(hasDeadDisk ? "its disk works" : "it is switched on") again, it comes back by "
+      + "itself.\n"
       + (claims.isEmpty ? "" : "For which of those claims muster restores, see: muster status\n")
   }
 
@@ -167,8 +170,10 @@ package struct MachineFencer: NodeOperation {
         await !refuses(member)
       else {
         throw Failure(
-          "\(member.name) is in contact, so it is not off, and nothing was changed. To move its "
-            + "pods: muster maintenance enter \(member.name) --drain", .dangerous)
+          "\(member.name) is in contact, so it is not off, and nothing was changed. If it is "
+            + "broken, switch it off first. To move its pods: muster maintenance "
+            + "enter \(member.name) --drain",
+          .dangerous)
       }
       if suffices, silence >= OutageWatch.downAfter { return silence }
       guard !deadline.hasPassed else {

@@ -78,6 +78,15 @@ package final class ConditionBoard: Sendable {
     state.value.posted[source] ?? []
   }
 
+  /// Returns the nodes that have reported a failure themselves, whatever its subject is.
+  package func nodes(reporting id: ConditionID, ownID: NodeID) -> Set<NodeID> {
+    let now = clock.now
+    let others = state.value.reports.filter { _, report in
+      now < report.at + Self.reportInterval * 3 && report.alerts.contains { $0.isOne(of: id) }
+    }
+    return Set(others.keys).union(ownAlerts.contains { $0.isOne(of: id) } ? [ownID] : [])
+  }
+
   private var own: [Condition] {
     let state = state.value
     let overdue = state.awaited.filter { $0.value.failure(at: clock.now) != nil }.mapValues {
@@ -152,7 +161,7 @@ extension Condition {
 extension Alert {
   /// Alerts of a lower rank cause those of a higher one.
   fileprivate var rank: Int {
-    if !isAboutKubernetes { return 0 }
+    if !isAboutKubernetes || isOne(of: .deadDisk) { return 0 }
     if isOne(of: "all-programs", .components, .podNetwork) { return 1 }
     return isOne(of: .fence, .volumeReach, .volumeData) ? 2 : 3
   }

@@ -6,7 +6,7 @@ package import Replication
 /// What a running node knows of dead machines and floating addresses beside the log.
 package final class FailoverObservations: Sendable {
   package let signs = Shared(LastContacts(at: MonotonicClock.now()))
-  /// Grows when a machine is found missing.
+  /// Grows when a machine is found missing, and when the dead disks change.
   package let newlyMissing: VersionSignal = .init()
   /// About floating addresses that no node can hold.
   package let addressAlerts = Shared<[Alert]>([])

@@ -18,7 +18,7 @@ package struct Storage: AgentFeature {
       [VolumeRestorer(agent), AutomaticRestorer(agent), StrayKeeper(agent: agent)]
     case .components:
       [
-        CopyKeeper(agent: agent),
+        CopyKeeper(agent: agent), DiskKeeper(directories: directories),
         TrashKeeper(directories: directories, ages: TrashAges(agent.directory)),
       ]
     case .worker, .noComponents: []

@@ -63,7 +63,7 @@ extension DoctorCheck {
       guard let source = ready.first else { return .pass("none, so only muster fence fences") }
       guard !missing.isEmpty else { return .pass("it can run on \(shortList(ready))") }
       return .warn(
-        "there is none on \(shortList(missing)), and only the leader's runs: copy it from \(source)",
+        "there is none on \(shortList(missing)), which may lead: copy it from \(source)",
         next: (source == own.node ? "" : "on \(source): ") + "cat \(facts.path("fence"))")
     },
   ]

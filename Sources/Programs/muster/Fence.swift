@@ -7,7 +7,7 @@ struct Fence: AsyncParsableCommand {
     discussion: """
       Pods of StatefulSets, and those whose volume takes one writer, wait for this. If the machine \
       still runs, two pods may write the same data: switch it off first. It may be switched on \
-      again afterwards. Exit code 3 if it is in contact.
+      again afterwards. Exit code 3 if it is in contact, unless it reports a dead disk.
 
       Examples:
 

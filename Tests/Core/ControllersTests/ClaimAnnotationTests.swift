@@ -12,7 +12,7 @@ import Testing
 @testable import VolumeRules
 
 extension ControllerBench {
-  fileprivate func annotate(_ name: String, _ key: String, _ value: String?) throws {
+  func annotate(_ name: String, _ key: String, _ value: String?) throws {
     try api.edit(PersistentVolumeClaim.self, "shop/" + name) {
       $0.metadata.annotations["muster/" + key] = value
     }
@@ -24,7 +24,7 @@ extension ControllerBench {
   }
 
   /// Makes a cluster with backups, whose pod on n2 has the claims a and b.
-  fileprivate static func withDatabase(_ controller: any Controller) throws -> ControllerBench {
+  static func withDatabase(_ controller: any Controller) throws -> ControllerBench {
     let example = ControllerCase(
       controller: controller, request: "",
       prepare: { bench in
@@ -38,7 +38,7 @@ extension ControllerBench {
     return try ControllerBench(example)
   }
 
-  fileprivate func objects() throws -> CachedObjects {
+  func objects() throws -> CachedObjects {
     var objects = CachedObjects()
     func add<Object>(_ query: ObjectQuery<Object>) throws {
       objects[query] = ObjectList(try api.objects(query))

@@ -2,11 +2,11 @@ import Basics
 import ControllerLoop
 import FakeKubernetes
 import KubernetesObjects
-import Membership
 import Platform
 import Testing
 
 @testable import ControllerKit
+@testable import Membership
 @testable import NodeControllers
 
 extension ControllerBench {
@@ -145,6 +145,20 @@ extension ControllerCase {
     bench.host.state.alive = [NodeID(2)]
     try await bench.wait(for: "node.up") { bench.outage == nil }
     #expect(bench.api.writes == [])
+  }
+
+  @Test("The hook spares a machine that was shut down in order, until the deadline")
+  func orderlyShutdown() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.addPod("db", of: "StatefulSet")
+    let stop = Trouble(.init(Trouble.away, of: "n2"), cause: "", since: bench.clock.wall)
+    bench.host.state.troubles.apply(.began(stop), at: 6, time: stop.since)
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    try await bench.settle()
+    #expect(!bench.host.errands.value.contains(hook))
+    bench.clock.timeOfDay.withLock { $0 = $0 + Trouble.absenceLimit }
+    try await bench.wait(for: "the hook") { bench.host.errands.value.contains(hook) }
   }
 
   @Test("A reboot holds failover back only while it moves")

@@ -45,6 +45,18 @@ import Testing
     get throws { try (1...2).map { try PathReader.text(of: "\(base)/state\($0)") } }
   }
 
+  @Test("A disk without I/O errors is not dead, whatever its volumes have")
+  func livingDisk() async throws {
+    for script in [
+      "true", "mkdir -p data-volumes/pvc-1", "ln -s /nowhere data-volumes/pvc-2",
+      "cd data-volumes/pvc-1; mkfifo pipe; ln -s . loop; touch empty; touch ../pvc-3",
+      "head -c 9000 /dev/zero >data-volumes/pvc-1/table",
+    ] {
+      try await shell(script)
+      #expect(try await !directories.isDiskDead(), "\(script)")
+    }
+  }
+
   @Test("Only the pods of a volume are paused, and they go on whatever becomes of the copy")
   func pausing() async throws {
     let pause = try await makePods()

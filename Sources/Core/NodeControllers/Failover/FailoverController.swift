@@ -20,6 +20,7 @@ package struct FailoverController: Controller {
 
   package mutating func plan(_ pass: inout ControllerPass) {
     diversion.plan(&pass)
+    pass.recordBrokenMachines()
     let outages = pass.cluster.setup.failover.outages.sorted { $0.key < $1.key }
     let earlier = exchange(&handlers, with: [:])
     for (id, outage) in outages {

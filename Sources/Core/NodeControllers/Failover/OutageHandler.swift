@@ -35,9 +35,7 @@ struct OutageHandler: Sendable {
   }
 
   mutating func plan(_ outage: Outage, _ pass: inout ControllerPass) {
-    let restores = pass.situation.objects.automaticRestores(
-      in: pass.cluster, at: pass.situation.wallTime
-    ).filter { $0.member.id == member.id }
+    let restores = pass.restores(on: member)
     if let fence = outage.fence {
       planFenced(fence, &pass)
     } else {
@@ -50,7 +48,12 @@ struct OutageHandler: Sendable {
   private mutating func planDown(
     _ outage: Outage, _ restores: [AutomaticRestore], _ pass: inout ControllerPass
   ) {
-    let isAlive = pass.situation.signs.isAlive(member.id, at: pass.now)
+    // Its pods without such volumes still serve, so only a restore is worth its power.
+    if pass.situation.signs.deadDisks.contains(member.id) {
+      let mayRunHook = pass.hasPassed(graceEnd) && pass.keepsQuorum(without: member)
+      return askForFence(outage, [], restores, mayRunHook: mayRunHook, &pass)
+    }
+    let isAlive = pass.works(member)
     if isAlive { recordReturn(fence: 0, &pass) }
     guard pass.cluster.setup.failsOver, let pods = pass.list(Pod.on(node: member.name)) else {
       return
@@ -58,7 +61,11 @@ struct OutageHandler: Sendable {
     let diverts = !isAlive && !OutageWatch.mayBeAway(member.id, in: pass.cluster)
     let replaces = diverts && pass.hasPassed(graceEnd)
     let byRule = Self.byRule(pods, &pass)
-    askForFence(outage, byRule[.waitsForFence] ?? [], restores, mayRunHook: replaces, &pass)
+    // The hook would cut the power of a machine that boots, and nothing would switch it on again.
+    let isExcused = pass.cluster.excusesAbsence(
+      of: member.id, since: outage.since, at: pass.situation.wallTime)
+    let waiting = byRule[.waitsForFence] ?? []
+    askForFence(outage, waiting, restores, mayRunHook: replaces && !isExcused, &pass)
     guard diverts, let nodes = pass.list(Node.all) else { return }
     // The taint comes first if it can, or the new pods might be given the same node.
     var awaitsTaint = false
@@ -90,13 +97,16 @@ struct OutageHandler: Sendable {
     guard let nodes = pass.list(Node.all), let pods = pass.list(query) else { return }
     var isTainted = true
     var isTaintFailing = false
+    let hasDeadDisk = pass.situation.signs.deadDisks.contains(member.id)
     if let node = nodes[member.name] {
       // An operator's own taint of that kind gives way, so that muster knows when to remove it.
       let failure = pass.update(node, to: "fence the Node \(member.name)") { $0.add(.outOfService) }
       isTainted = node.has(.outOfService)
       isTaintFailing = failure != nil
-      pass.markUnreachable(node, because: Self.nodeMessage)
+      if !hasDeadDisk { pass.markUnreachable(node, because: Self.nodeMessage) }
     }
+    // That machine still runs. The taint evicts its pods, and its kubelet reports their end.
+    guard !hasDeadDisk else { return }
     divertTraffic(from: pods, &pass)
     guard isTainted || isTaintFailing else { return }
     let due = evicted(pods.filter(\.awaitsDeletion), &pass)
@@ -106,7 +116,7 @@ struct OutageHandler: Sendable {
     }
 
     // The watch above may lack a pod that came just before the taint.
-    guard isTainted, pass.situation.signs.isAlive(member.id, at: pass.now),
+    guard isTainted, pass.works(member),
       let left = pass.list(query.anew(for: fence))
     else { return }
     let waiting = Set(left.filter(\.awaitsDeletion).map(\.metadata.uid))

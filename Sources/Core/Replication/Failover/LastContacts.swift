@@ -17,6 +17,8 @@ package struct LastContacts: Sendable {
   package var reachable: Set<NodeID> = []
   /// Only a leader finds machines missing.
   package var missing: MissingNodes = .init()
+  /// The machines whose agents can read none of their volumes.
+  package var deadDisks: Set<NodeID> = []
 
   package init(at now: Instant) { began = now }
 

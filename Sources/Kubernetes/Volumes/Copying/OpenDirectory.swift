@@ -35,13 +35,13 @@ final class OpenDirectory {
     return clinux_stat_entry(number, name, &entry) == 0 ? entry : nil
   }
 
-  func names() -> [Name]? {
+  func names(atMost limit: Int = .max) -> [Name]? {
     guard let stream = fdopendir(openat(number, ".", O_RDONLY | O_CLOEXEC)) else { return nil }
     defer { closedir(stream) }
     let offset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 0
     var names: [Name] = []
     errno = 0
-    while let entry = readdir(stream) {
+    while names.count < limit, let entry = readdir(stream) {
       let start = (UnsafeRawPointer(entry) + offset).assumingMemoryBound(to: CChar.self)
       if strcmp(start, ".") != 0, strcmp(start, "..") != 0 {
         names.append(Name(UnsafeBufferPointer(start: start, count: strlen(start) + 1)))

@@ -16,6 +16,7 @@ final class FakeHost: ControllerHost {
     var departed: [DepartedNode] = []
     var settings = ["pod-range": "10.244.0.0/16"]
     var setup = KubernetesSetup()
+    var troubles = TroubleState()
     var volumeEvents: [VolumeEvent] = []
     var rotation: CARotation?
     var isLeading = true
@@ -83,7 +84,8 @@ final class FakeHost: ControllerHost {
     state.setup.settings = state.settings.mapValues { .init($0, at: 1) }
     return Cluster(
       id: ClusterID(1), incarnation: 1, formed: clock.wall, nodes: state.members,
-      departed: state.departed, rotation: state.rotation, setup: state.setup)
+      departed: state.departed, rotation: state.rotation, setup: state.setup,
+      troubles: state.troubles)
   }
 
   func confirm() -> Bool {
