@@ -92,20 +92,23 @@ struct RestoreChoice {
       guard saved.mayPause else { continue }
       throw Failure(
         "a database may not start from the backup of \(claim) at \(live.time.rfc3339)"
-          + "\(live.kind.mark). To take it all the same: \(command(toRestore: live)). For that of "
-          + "\(sound.time.rfc3339)\(sound.kind.mark): \(command(toRestore: sound))", .refused)
+          + "\(live.kind.mark). For that of \(sound.time.rfc3339)\(sound.kind.mark): "
+          + "\(command(toRestore: sound, claims)). For the live one: "
+          + command(toRestore: live, claims), .refused)
     }
   }
 
   /// Returns the command for all named claims that have a backup of the same moment as one.
-  private func command(toRestore backup: StoredBackup) -> String {
+  private func command(toRestore backup: StoredBackup, _ claims: [PersistentVolumeClaim]) -> String
+  {
     let pairs = change.claims.compactMap { claim in
       candidates[claim]?.first { $0.moment == backup.moment }.map { (claim: claim, backup: $0) }
     }
     var words = ["muster volume restore"] + pairs.map(\.claim)
-    if pairs.contains(where: { $0.backup.claim != $0.claim }) {
-      words += pairs.map { "--from \($0.backup.volume)" }
+    let areOwn = pairs.allSatisfy { name, backup in
+      claims.contains { $0.fullName == name && $0.spec.volumeName == backup.volume }
     }
+    if change.originals != nil, !areOwn { words += pairs.map { "--from \($0.backup.volume)" } }
     if let node = change.node { words.append("--node \(node)") }
     return (words + ["--snapshot \(backup.shortID)"]).joined(separator: " ")
   }
