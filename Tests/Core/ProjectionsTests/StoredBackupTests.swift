@@ -158,10 +158,10 @@ import Testing
     }
   }
 
-  @Test("Frequent backups push out none of those that a plain number keeps of the regular rounds")
-  func frequent() throws {
+  @Test("Frequent backups push out no day that a rule keeps of daily ones", arguments: ["4", "4h"])
+  func frequent(text: String) throws {
     let all = backups(at: [0, 24, 48, 72, 96] + Array(97..<110))
-    let rule = try #require(BackupRetention("4"))
+    let rule = try #require(BackupRetention(text))
     let surplus = rule.surplus(among: ["a": all], every: .seconds(86_400), at: hour(110))["a"] ?? []
     let kept = all.filter { !surplus.contains($0) }.map(\.time)
     #expect(kept == [24, 48, 72, 106, 107, 108, 109].map(hour))

@@ -72,8 +72,8 @@ extension BackupRetention {
   /// their companions'.
   /// - Parameters:
   ///   - all: one cluster's backups of the volumes that are saved together.
-  ///   - interval: the time between two rounds for all. A plain number also keeps the last backup
-  ///     of that many intervals, so that more frequent backups push out no older ones.
+  ///   - interval: the time between two rounds for all. A count of shorter periods also keeps the
+  ///     last backup of that many intervals, so that more frequent backups push out no older ones.
   package func surplus(
     among all: [String: [StoredBackup]], every interval: Duration = .zero, at now: Timestamp
   ) -> [String: [StoredBackup]] {
@@ -100,16 +100,16 @@ extension BackupRetention {
   private func kept(of backups: [StoredBackup], every interval: Duration) -> [StoredBackup] {
     var kept = Array(backups.prefix(1))
     kept += [.consistent, .dumped].compactMap { kind in backups.first { $0.kind == kind } }
-    kept += backups.prefix(counts[0] ?? 0)
     for (hours, count) in counts {
-      let length = hours == 0 ? interval.wholeSeconds : Int64(hours) * 3600
-      guard length > 0 else { continue }
-      var periods: Set<Int64> = []
-      let lasts = backups.filter { backup in
-        // Weeks begin on Mondays, and 1970 began on a Thursday.
-        periods.insert((backup.time.seconds + 3 * 86_400) / length).inserted
+      let seconds = Int64(hours) * 3600
+      for length in Set([seconds, max(seconds, interval.wholeSeconds)]) {
+        var periods: Set<Int64> = []
+        let lasts = backups.filter { backup in
+          // Weeks begin on Mondays, and 1970 began on a Thursday.
+          length == 0 || periods.insert((backup.time.seconds + 3 * 86_400) / length).inserted
+        }
+        kept += lasts.prefix(count)
       }
-      kept += lasts.prefix(count)
     }
     return kept
   }
