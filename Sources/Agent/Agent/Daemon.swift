@@ -146,7 +146,7 @@ package final class Daemon: Sendable {
     services.cancel()
     // A change in progress may wait for a hook, which is killed below.
     await TimeLimit.run(.seconds(1)) { await self.services.stop() }
-    if isTerminated.load(ordering: .relaxed) { await StopAnnouncer(agent).announce() }
+    if isTerminated.load(ordering: .relaxed) { await roles.services.announceStop() }
     await roles.releaseComponents(withdraws: true)
     if case .controlPlane(let node) = agent.mode {
       // An agent that restarts itself is back in a moment, and one that failed may not be able to.

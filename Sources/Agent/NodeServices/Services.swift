@@ -72,7 +72,7 @@ package struct Services: Sendable {
       ConditionReporter(
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
         logger: logger),
-      StopAnnouncer(agent),
+      stopAnnouncer,
       isManaged
         ? ServiceStatus(line: statusLine, send: { ServiceNotification.send($0) }, clock: clock)
         : nil,
@@ -89,6 +89,14 @@ package struct Services: Sendable {
       takeBackup: { try await schedule.take(in: directory, as: local, logger: logger) },
       local: local)
   }
+
+  private var stopAnnouncer: StopAnnouncer {
+    StopAnnouncer(
+      servers: { agent.otherServers }, client: { agent.client }, clock: clock, logger: logger)
+  }
+
+  /// Tells the servers that this agent stops in order.
+  package func announceStop() async { await stopAnnouncer.announce() }
 
   /// For as long as a control-plane node runs.
   package func ofControlPlane(_ node: ControlPlane) -> [(any NodeService)?] {

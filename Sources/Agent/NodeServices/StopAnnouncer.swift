@@ -3,28 +3,31 @@ import Basics
 import Logging
 import Membership
 import NodeKit
-package import NodeRuntime
+import NodeRuntime
 import Platform
 
 /// Tells the servers when this agent stops in order, and when it runs again. They keep that in
 /// memory, so it needs no quorum, and a quick restart leaves no event.
-package struct StopAnnouncer: NodeService {
-  private let agent: RunningNode
-
-  package init(_ agent: RunningNode) { self.agent = agent }
+struct StopAnnouncer: NodeService {
+  /// Returns the other control-plane nodes.
+  let servers: @Sendable () -> [NodeAddress]
+  /// Returns the client with the node's present key.
+  let client: @Sendable () -> any NodeCaller
+  let clock: any ServiceClock
+  let logger: Logger
 
   /// Withdraws the last announcement from each server that may remember it.
-  package func run() async {
-    let deadline = Deadline(after: Trouble.absenceLimit)
-    var waiting = agent.otherServers
+  func run() async {
+    let deadline = clock.now + Trouble.absenceLimit
+    var waiting = servers()
     repeat {
       waiting = await tell(waiting, stops: false)
-      if waiting.isEmpty || deadline.hasPassed { return }
-    } while await SystemClock().sleep(ConditionBoard.reportInterval)
+      if waiting.isEmpty || clock.now >= deadline { return }
+    } while await clock.sleep(ConditionBoard.reportInterval)
   }
 
   /// Announces the stop. A server that misses it takes the absence for a failure.
-  package func announce() async { _ = await tell(agent.otherServers, stops: true) }
+  func announce() async { _ = await tell(servers(), stops: true) }
 
   /// Returns the servers that were not reached.
   private func tell(_ servers: [NodeAddress], stops: Bool) async -> [NodeAddress] {
@@ -32,10 +35,10 @@ package struct StopAnnouncer: NodeService {
       for server in servers {
         calls.addTask {
           do {
-            _ = try await agent.client.call(API.stops(stops), at: server, timeout: .seconds(1))
+            _ = try await client().call(API.stops(stops), at: server, timeout: .seconds(1))
             return nil
           } catch {
-            agent.logger.debug("\(server.address) does not know whether this node runs: \(error)")
+            logger.debug("\(server.address) does not know whether this node runs: \(error)")
             return error is APIError ? nil : server
           }
         }
