@@ -40,6 +40,15 @@ package struct TimelineIncidents: Sendable {
         ("began", .string(incident.beginning)), ("lasted", .string(incident.lasted)),
         ("impact", .string(incident.impact)),
         ("cause", .string(incident.cause)), ("endedBy", .string(incident.endedBy)),
+        (
+          "down",
+          .objects(incident.absences) {
+            [
+              ("node", .string($0.node.description)), ("from", .number($0.from.milliseconds)),
+              ("to", $0.to.map { .number($0.milliseconds) } ?? .null),
+            ]
+          }
+        ),
       ]
     }
   }

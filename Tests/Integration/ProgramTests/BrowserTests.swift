@@ -75,7 +75,7 @@ extension Program {
       // A worker's incident costs no voter, and yet the headline must not be green.
       let states = try browser.evaluate(
         """
-        [[], [{ id: 7, from: 0, to: null, cause: 'w1 did not respond' }]].map(open => {
+        [[], [{ id: 7, from: 0, to: null, cause: 'w1 did not respond', down: [] }]].map(open => {
           incidents = open;
           verdict('Now', 1, { canLose: 1, quorumHeld: true, missing: [] }, 'no node is missing');
           return by('verdict').dataset.state;
@@ -85,6 +85,16 @@ extension Program {
       #expect(
         try browser.evaluate("by('verdict').textContent")
           == "Incident 7 is open: w1 did not respond. Now the cluster can lose 1 voter.")
+      let lanes = try browser.evaluate(
+        """
+        (() => {
+          incidents[0].down = [{ node: story.nodes[0].id, from: timeOf(last() - 1), to: null }];
+          paint();
+          return [svg, clock].map(picture => picture.querySelectorAll('.dead').length).join();
+        })()
+        """)
+      #expect(lanes == "1,1", "a dead node is drawn as dead")
+      #expect(try browser.evaluate("document.querySelector('main section').id") == "trouble")
     }
 
     @Test("The live page's first sentence follows losses that the log cannot record")

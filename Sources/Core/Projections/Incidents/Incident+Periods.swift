@@ -1,7 +1,7 @@
 // The signs of an incident, as its story tells them.
 
 package import Basics
-import Membership
+package import Membership
 
 extension Incident {
   /// The time in which one thing was wrong.
@@ -35,6 +35,20 @@ extension Incident {
       note.covers(sign) && note.end.map { $0.time <= sign.since + .seconds(1) } == true
     }
     return sign.isSilence && wasFoundAfterOutage ? " (perhaps since the outage began)" : ""
+  }
+
+  /// The times in which its machines were silent or off.
+  package var absences: [(node: NodeID, from: Timestamp, to: Timestamp?)] {
+    signs.filter { $0.kind == .machine && ($0.isSilence || $0.isNote) }.compactMap { sign in
+      sign.trouble.node.map { ($0, max(sign.since, began), sign.end?.time) }
+    }
+  }
+
+  /// The namespaces of its dead or deleted sites, sorted.
+  package var siteNamespaces: [String] {
+    let sites = signs.filter { [Trouble.site, Trouble.siteDeleted].contains($0.condition) }
+    let names = sites.map { $0.trouble.key.subject.split(separator: "/") }.filter { $0.count == 2 }
+    return Set(names.map { String($0[0]) }).sorted()
   }
 
   /// Whether one of its signs is about backups.

@@ -165,6 +165,16 @@ function roles(parent, node, middle, place) {
     bar(parent, s.run[1], s.at, s.wide, middle);
   }
 }
+// The times in which the incidents say that a node was silent or off. They cover its role.
+const downtimes = node => incidents.flatMap(i => i.down.filter(down => down.node === node.id));
+function dead(parent, at, wide, middle) {
+  if (wide <= 0) return;
+  draw(parent, "rect", { class: "dead", x: at, width: Math.max(1, wide), y: middle - 8, height: 16 });
+  if (wide > 36) draw(parent, "text", { class: "in", x: at + wide / 2, y: middle + 3.7 }, "down");
+}
+function drawDowntimes(parent, node, middle, place) {
+  for (const { from, to } of downtimes(node)) dead(parent, place(from), place(to ?? Infinity) - place(from), middle);
+}
 function label(parent, text, y, tail = "") {
   const room = Math.floor((scale.left - 10) / 7) - tail.length;
   draw(draw(parent, "text", { x: 0, y }, shortened(text, room) + tail), "title", {}, text + tail);
@@ -200,6 +210,7 @@ function paint() {
     draw(svg, "line", { class: "rule", x1: scale.left, x2, y1: middle, y2: middle });
     label(svg, node.name, middle + 4, digitsOf(node));
     roles(svg, node, middle, x);
+    drawDowntimes(svg, node, middle, time => x(story.events.find(e => e.t >= time)?.i ?? last() + 1));
   });
   for (const e of story.events.filter(e => e.m)) {
     const lane = nodes.indexOf(nodesByID.get(e.m[0]));
@@ -242,6 +253,7 @@ function legend() {
   for (const code of "LVSPNW") entry(code, kinds[code][0], icon => bar(icon, code, 1, 13, 9));
   entry("gone", "left", icon => bar(icon, "-", 1, 24, 9));
   entry("suspect", "suspected", icon => bar(icon, "v", 1, 24, 9));
+  entry("dead", "down", icon => dead(icon, 1, 24, 9));
   for (const kind in marks) entry(kind, marks[kind][1], icon => mark(icon, kind, 13, 9));
   entry("safe", "voters that may be lost", icon => band(icon, [0, 1, true], 1, 24, 17));
   entry("thin", "none may be lost", icon => band(icon, [0, 0, true], 1, 13, 15));
@@ -256,7 +268,7 @@ function legend() {
     icon => draw(icon, "rect", { class: "unrecorded", x: 1, y: 3, width: 24, height: 12 }));
 }
 
-// Draws the history on an axis of time. Only nodes that were suspected have a lane here.
+// Draws the history on an axis of time. Only nodes that were suspected or down have a lane here.
 
 const clock = by("clock");
 // The times at the two ends of the axis. From a live agent: its clock, and since when it has no leader.
@@ -315,7 +327,7 @@ function drawIncident({ id, from, to, impact, cause }, y) {
 }
 function listIncidents() {
   by("trouble").hidden = !incidents.length;
-  by("incidents").replaceChildren(...incidents.map(({ id, began, lasted, impact, cause, endedBy }) => {
+  by("incidents").replaceChildren(...[...incidents].reverse().map(({ id, began, lasted, impact, cause, endedBy }) => {
     const line = document.createElement("tr"), link = document.createElement("a");
     link.href = "#" + id;
     link.textContent = id;
@@ -328,7 +340,7 @@ function listIncidents() {
 function paintClock() {
   if (!scale.width) return;
   choosePeriod();
-  const nodes = lanes().filter(node => node.runs.some(isSuspected));
+  const nodes = lanes().filter(node => node.runs.some(isSuspected) || downtimes(node).length);
   const gaps = story.events.filter(e => e.g), hasOutages = gaps.length || period.leaderless;
   const rows = incidentRows(), rowsTop = hasOutages ? 56 : 34, top = rowsTop + 20 * rows.length;
   const hasObjects = objects.changes.length + objects.gaps.length > 0;
@@ -349,6 +361,7 @@ function paintClock() {
   nodes.forEach((node, lane) => {
     label(clock, node.name, top + 14 + 20 * lane, digitsOf(node));
     roles(clock, node, top + 10 + 20 * lane, place);
+    drawDowntimes(clock, node, top + 10 + 20 * lane, xOfTime);
   });
   label(clock, "events", bottom - 3);
   const isShown = time => time >= period.from && time <= period.to;
@@ -395,7 +408,10 @@ function verdict(when, time, { canLose, quorumHeld, missing, notReady = [], data
     : canLose ? `the cluster can lose ${canLose} ${canLose === 1 ? "voter" : "voters"}`
     : "the cluster cannot lose a voter";
   const problems = datastore?.problems ?? [];
-  const isWell = canLose > 0 && !missing.length && !notReady.length && !problems.length && !open.length;
+  // Fewer than three servers can never lose one, which is no reason for a warning.
+  const isSmall = story.nodes.filter(node => !"W-.".includes(node.runs.at(-1)[1])).length < 3;
+  const isWell = (canLose > 0 || isSmall && canLose === 0)
+    && !missing.length && !notReady.length && !problems.length && !open.length;
   headline(!quorumHeld || datastore?.available === false ? "lost" : isWell ? "safe" : "thin",
     [...problems.map(problem => problem.text), ...trouble].map(sentence).join("")
       + `${when} ${loss}${who && "; " + who}.`);
