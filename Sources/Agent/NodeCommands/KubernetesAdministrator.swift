@@ -114,7 +114,8 @@ package struct KubernetesAdministrator: NodeOperation {
     let text = KubernetesFiles.kubeconfig(
       server: server, ca: ca.certificatePEM, pem: pem)
     let list = Self.servers(of: cluster)
-    var kubeconfig = KubernetesFiles.kubeconfig(text, shared: list.shared, nodes: list.nodes)
+    var kubeconfig = KubernetesFiles.kubeconfig(
+      text, shared: list.shared, nodes: list.nodes, name: list.name)
     if let first = request.namespaces?.first {
       kubeconfig.replace("  context:\n", with: "  context:\n    namespace: \(quoted(first))\n")
     }
@@ -203,6 +204,7 @@ package struct KubernetesAdministrator: NodeOperation {
   /// Returns where clients reach the API servers that muster runs.
   package static func servers(of cluster: Cluster) -> APIServerList {
     var list = APIServerList()
+    list.name = cluster.setup[\.clusterName]
     list.shared = cluster.sharedAPIAddress?.description
     for member in cluster.apiServers where member.runs(.apiserver) {
       list.nodes[member.name] = member.record.endpoints.apiserver?.description

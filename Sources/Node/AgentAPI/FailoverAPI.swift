@@ -71,6 +71,8 @@ package struct APIServerList: Codable, Sendable {
   package var shared: String?
   /// The address of each node's API server, by name.
   package var nodes: [String: String] = [:]
+  /// The setting `cluster-name`.
+  package var name: String?
 
   package init() {}
 }

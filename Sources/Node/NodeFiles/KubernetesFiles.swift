@@ -263,9 +263,12 @@ package struct KubernetesFiles: Sendable {
 extension KubernetesFiles {
   /// Returns one of muster's kubeconfigs with the cluster's floating address, or else with a
   /// further context for each API server.
-  /// - Parameter nodes: the address of each, by the node's name.
-  package static func kubeconfig(_ text: String, shared: String?, nodes: [String: String]) -> String
-  {
+  /// - Parameters:
+  ///   - nodes: the address of each, by the node's name.
+  ///   - name: replaces `muster` in the names of all entries.
+  package static func kubeconfig(
+    _ text: String, shared: String?, nodes: [String: String], name: String?
+  ) -> String {
     var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     guard let server = lines.firstIndex(where: { $0.hasPrefix("    server: ") }),
       let contexts = lines.firstIndex(of: "contexts:"),
@@ -287,6 +290,10 @@ extension KubernetesFiles {
       }
       lines.insert(contentsOf: clusters, at: contexts)
     }
-    return lines.joined(separator: "\n")
+    guard let name else { return lines.joined(separator: "\n") }
+    // The quotes keep a name like `no` or `1` a string.
+    let entry = /((?:- name|    cluster|    user|current-context): )muster(.*)/
+    return lines.map { $0.wholeMatch(of: entry).map { "\($0.1)\"\(name)\($0.2)\"" } ?? $0 }
+      .joined(separator: "\n")
   }
 }

@@ -39,7 +39,9 @@ struct Config: AsyncParsableCommand {
       let (user, end) = await administrator()
       text = try files.reissued(text, for: user, until: end)
     }
-    Terminal.out(KubernetesFiles.kubeconfig(text, shared: list?.shared, nodes: list?.nodes ?? [:]))
+    Terminal.out(
+      KubernetesFiles.kubeconfig(
+        text, shared: list?.shared, nodes: list?.nodes ?? [:], name: list?.name))
   }
 
   /// Returns whose certificate to print, as `KubernetesFiles.reissued` takes it.
