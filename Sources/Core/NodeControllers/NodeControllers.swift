@@ -1,6 +1,6 @@
 package import ControllerKit
 
-/// The controllers of rights, Nodes, and the pods and webhooks of machines that fail.
+/// The controllers of rights, Nodes, and the pods, webhooks and sites that fail.
 package let nodeControllers: [any Controller] = [
   AccessController(),
   TeamController(),
@@ -8,4 +8,5 @@ package let nodeControllers: [any Controller] = [
   FailoverController(),
   EndedPodController(),
   WebhookController(),
+  SiteController(),
 ]

@@ -3,6 +3,8 @@ import ArgumentParser
 import Basics
 import EventHistory
 import Membership
+import ObjectArchive
+import PastObjects
 import PlainText
 import Projections
 import Reports
@@ -89,7 +91,7 @@ struct Incidents: AsyncParsableCommand {
       range
       ?? SelectorRange(from: since, to: until, reversed: "--since and --until the other way round")
     if range.isSingle, let selector = range.from, selector.moment(now: now) == nil {
-      try tell(try reader.index(selector), of: history, now: now)
+      try await tell(try reader.index(selector), of: history, now: now)
     } else {
       try list(range, reader, now: now)
     }
@@ -105,13 +107,34 @@ struct Incidents: AsyncParsableCommand {
     (try? await reader.observation())?.observation.hasLeader == true
   }
 
-  private func tell(_ index: UInt64, of history: EventHistory, now: Timestamp) throws {
+  private func tell(_ index: UInt64, of history: EventHistory, now: Timestamp) async throws {
     guard let incident = try history.incident(at: index) else {
       throw HistoryQueryError(
         "no incident has the ID \(index). List them: muster incidents --all\(origin.optionText)")
     }
     let story = try IncidentStory(incident, in: history, now: now)
     output.print(story.text(option: origin.optionText), story.document)
+    guard output.format == .pretty, origin.file == nil else { return }
+    for namespace in incident.siteNamespaces.prefix(3) {
+      await printChanges(in: namespace, until: incident.began + Trouble.startTime)
+    }
+  }
+
+  /// Prints who has changed what before a site died.
+  private func printChanges(in namespace: String, until end: Timestamp) async {
+    var query = ChangeQuery()
+    query.namespace = namespace
+    query.until = end
+    query.limit = 10
+    let title = "the last changes in the namespace \(escapedForDisplay(namespace))"
+    do {
+      let found = try await NodeArchive.read(origin.agent.directory) {
+        try query.run(on: $0.reader)
+      }
+      Terminal.out("\n\(title):\n\(found.changes.isEmpty ? "none\n" : ChangeList(found).pretty)")
+    } catch {
+      Terminal.note("note: \(title) are not known here: \(error)")
+    }
   }
 
   private func list(_ range: SelectorRange, _ reader: HistoryReader, now: Timestamp) throws {

@@ -76,6 +76,11 @@ package enum Kinds {
       "DaemonSet", resource: "daemonsets", apiVersion: "apps/v1")
   }
 
+  package enum Deployment: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "Deployment", resource: "deployments", apiVersion: "apps/v1")
+  }
+
   package enum Gateway: ManifestKind {
     package static let kind: ObjectKind = .init(
       "Gateway", resource: "gateways", apiVersion: "gateway.networking.k8s.io/v1")
@@ -121,6 +126,10 @@ package enum Kinds {
 
   package enum ServiceAccount: ManifestKind {
     package static let kind: ObjectKind = .init("ServiceAccount", resource: "serviceaccounts")
+  }
+
+  package enum StatefulSet: ManifestKind {
+    package static let kind: ObjectKind = KubernetesObjects.StatefulSet.kind
   }
 
   package enum TLSStore: ManifestKind {

@@ -1,0 +1,93 @@
+import Basics
+import ControllerLoop
+import FakeKubernetes
+import KubernetesObjects
+import PlainText
+import Platform
+import Projections
+import Testing
+
+@testable import ControllerKit
+@testable import NodeControllers
+
+extension ControllerBench {
+  /// Adds the Ingress shop/site, whose Service shop/web has one pod.
+  fileprivate func addSite(isReady: Bool, replicas: Int = 1, alarm: String? = nil) throws {
+    var ingress = Ingress(named: "site", in: "shop")
+    ingress.metadata.annotations["muster/alarm"] = alarm
+    try api.put(ingress, with: #"{"spec": {"defaultBackend": {"service": {"name": "web"}}}}"#)
+    try api.put(Service(named: "web", in: "shop"), with: #"{"spec": {"selector": {"app": "a"}}}"#)
+    let template = #"{"metadata": {"labels": {"app": "a", "tier": "front"}}}"#
+    try api.put(
+      Manifest<Kinds.Deployment>(named: "web", in: "shop"),
+      with: #"{"spec": {"replicas": \#(replicas), "template": \#(template)}}"#)
+    var slice = EndpointSlice(named: "web", in: "shop")
+    slice.metadata.labels = [EndpointSlice.serviceLabel: "web"]
+    try api.put(slice, with: #"{"endpoints": [{"conditions": {"ready": \#(isReady)}}]}"#)
+  }
+
+  /// Returns the alerts after some minutes.
+  fileprivate func alerts(afterMinutes minutes: Int) async throws -> [String] {
+    for _ in 0..<minutes {
+      try await settle()
+      clock.advance(by: .seconds(60))
+    }
+    try await settle()
+    return alerts
+  }
+}
+
+extension ControllerCase {
+  static let sites = ControllerCase(
+    controller: SiteController(), request: "create configmaps muster-sites",
+    prepare: { try $0.addSite(isReady: true) },
+    isDone: { $0.api.json(of: ConfigMap.self, "kube-system/muster-sites") != .null })
+}
+
+@Suite struct SiteControllerTests {
+  private func served() async throws -> ControllerBench {
+    let bench = try ControllerBench(.sites)
+    bench.start()
+    try await bench.wait(for: "the list") { ControllerCase.sites.isDone(bench) }
+    try await bench.settle()
+    return bench
+  }
+
+  @Test("A site that has lost its ready pods is named after two minutes, until it has one")
+  func dead() async throws {
+    let bench = try await served()
+    try bench.addSite(isReady: false)
+    #expect(try await bench.alerts(afterMinutes: 1) == [])
+    _ = try await bench.alerts(afterMinutes: 1)
+    #expect(bench.alerts == ["the Ingress shop/site has no ready pod behind its Service web"])
+    try bench.addSite(isReady: true)
+    try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
+  }
+
+  @Test("A site that is scaled to zero, or has the annotation, is not", arguments: [true, false])
+  func exempt(isScaled: Bool) async throws {
+    let bench = try await served()
+    try bench.addSite(isReady: false, replicas: isScaled ? 0 : 1, alarm: isScaled ? nil : "off")
+    #expect(try await bench.alerts(afterMinutes: 4) == [])
+  }
+
+  @Test("Nor is one that never had a ready pod")
+  func new() async throws {
+    let bench = try ControllerBench(.sites)
+    try bench.addSite(isReady: false)
+    bench.start()
+    #expect(try await bench.alerts(afterMinutes: 4) == [] && bench.api.writes == [])
+  }
+
+  @Test("A deletion is named briefly, and a site that comes back without its pods is dead")
+  func deleted() async throws {
+    let bench = try await served()
+    bench.api.remove(Ingress.self, "shop/site")
+    try await bench.wait(for: "the alert") { bench.alerts == ["the Ingress shop/site was deleted"] }
+    try await bench.settle()
+    bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(60) }
+    #expect(try await bench.alerts(afterMinutes: 1) == [])
+    try bench.addSite(isReady: false)
+    #expect(try await bench.alerts(afterMinutes: 3).map { $0.contains("no ready pod") } == [true])
+  }
+}
