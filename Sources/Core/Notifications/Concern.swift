@@ -116,6 +116,8 @@ extension Trouble {
   /// other one is a probe and a component fails.
   fileprivate func explains(_ other: Trouble) -> Bool {
     guard other.followsFromAbsence, other.node == node, other.key != key else { return false }
+    // These say that applications wait for the owner.
+    if [ConditionID.fence, .volumeReach].map(\.name).contains(other.key.condition) { return false }
     return isSilence || isAboutComponents && !isProbe && other.isProbe
   }
 }

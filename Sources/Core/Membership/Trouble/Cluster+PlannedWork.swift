@@ -12,7 +12,7 @@ extension Trouble {
   private static let absenceConditions: Set<String> = [
     server, worker, away, "datastore", "components", "workloads", "pod-network", "pod-ranges",
     "start-probe", "network-probe", "member-probe", "service-probe", "policy-updates",
-    "volume-reach",
+    "volume-reach", "fence",
   ]
 
   /// Whether the absence of its node would explain it.

@@ -195,7 +195,8 @@ struct OutageHandler: Sendable {
       }
     }
     let command = "muster fence \(member.name)"
-    pass.alerts.append(Alert(.fence, text: "\(text). If it is: \(command)", fix: command))
+    pass.alerts.append(
+      Alert(.fence, of: member.name, text: "\(text). If it is: \(command)", fix: command))
   }
 
   private func warnOfVolumes(_ restores: [AutomaticRestore], _ pass: inout ControllerPass) {
@@ -225,6 +226,7 @@ struct OutageHandler: Sendable {
     } else if isOff, !coming.isEmpty {
       fix = "wait while muster restores \(shortList(coming.sorted())); see: muster volume list"
     }
-    pass.alerts.append(Alert(.volumeReach, text: escapedForDisplay(text), fix: fix))
+    pass.alerts.append(
+      Alert(.volumeReach, of: member.name, text: escapedForDisplay(text), fix: fix))
   }
 }
