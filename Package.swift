@@ -679,8 +679,8 @@ let laws: [Target] = [
   tests(
     "Tests/Simulation/ShortSimulationTests",
     [
-      "Basics", "FailoverSimulator", "Membership", "Projections", "Replication", "Scenarios",
-      "Simulator",
+      "Basics", "FailoverSimulator", "Membership", "Notifications", "Projections", "Raft",
+      "Replication", "Scenarios", "Simulator",
     ]),
   tests("Tests/Programs/TidyTests"),
 ]
