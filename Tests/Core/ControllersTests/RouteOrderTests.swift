@@ -174,6 +174,7 @@ private struct Arrangement {
       ("Host(`a.io`) && PathPrefix(`/`)", true, true),
       ("Host(`a.io`) && PathPrefix(`/`)", false, false),
       ("Host(`*.io`) && PathPrefix(`/`)", false, false),
+      ("Host(`a.io`) && Path(`/in`)", false, false),
       ("Host(`a.io`) && Method(`DELETE`)", false, true),
       ("Host(`b.io`) && PathPrefix(`/`)", true, false), ("Host(`a.io`)", true, false),
     ])

@@ -86,8 +86,7 @@ struct IngressRouteRule {
     mayMatch(host: path.host) && !entryPoints.isDisjoint(with: path.reach)
   }
 
-  /// Returns whether it is open, has no priority, and is less specific than a protected path: by
-  /// its host, or by a shorter prefix on the same host.
+  /// Returns whether it is open, has no priority, and is no more specific than a protected path.
   func yields(to path: IngressPath) -> Bool {
     let host = hosts.first ?? ""
     guard let shape, !isProtected, !hasOwnPriority,
@@ -95,7 +94,7 @@ struct IngressRouteRule {
       host.isEmpty || HostName.covers(hosts, path.host)
     else { return false }
     return mayOverlap(path) && shape.mayOverlap(path.shape)
-      && (host != path.host || shape.rank.lexicographicallyPrecedes(path.shape.rank))
+      && (host != path.host || !path.shape.rank.lexicographicallyPrecedes(shape.rank))
   }
 
   /// Returns a copy that matches only some requests of a path.
