@@ -185,6 +185,15 @@ def check_handover(server: Machine) -> None:
     require("the handover leaves no moment without a certificate", all("brought" in each for each in seen[:-1]))
 
 
+def check_redirected_challenge(cluster: Cluster, server: Machine) -> None:
+    """A middleware of the entry point redirects every route, also that of the challenge."""
+    cluster.type(server, "muster set traefik.entrypoints.web.http.middlewares=https@file")
+    plain = f"curl --silent --include {ADDRESS} --header Host:tunnel.example.org"
+    expect("a site that has asked for no redirect gets one", desk, plain, "301 Moved")
+    server.shell(site("late"))
+    expect("the trial before an order follows that redirect", desk, visit("late.example.org"), "web")
+
+
 @pytest.mark.shape(SINGLE)
 def test_certificates_of_moved_sites(cluster: Cluster) -> None:
     """Sites behind a proxy stay up and get certificates. So do a shared host, and a site from cert-manager."""
@@ -212,5 +221,6 @@ def test_certificates_of_moved_sites(cluster: Cluster) -> None:
         server.shell("muster kubectl create namespace sso\n" + site("login", SHOP, "--namespace sso"))
         follow_advice(server, "sso/login", "namespace default serves")
         expect("a shared host gets its certificate", server, "muster kubectl -n sso get secret login-tls")
+        check_redirected_challenge(cluster, server)
         said = cluster.type(server, f"muster set acme.directory=https://{DESK}:14000/./dir")
         require("another directory says what it replaces", "replaces the certificates in default/cdn-tls" in said)

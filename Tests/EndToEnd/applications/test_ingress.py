@@ -133,7 +133,7 @@ def check_routes(server: Machine) -> None:
     )
     expect("an application without a pod gives 503", desk, get("idle.example"), "=503")
     expect("the longer path wins", desk, get("api.example/api/login"), "got 0")
-    expect("a second Traefik's Ingress is marked", server, "muster kubectl get ingress -l muster/other-class", "inner")
+    expect("an Ingress of a second Traefik's class is named", server, "muster status", "default/inner is not served")
     expect("and is not served", desk, get("inner.example"), "web")
     expect("an Ingress that nothing serves is named", server, "muster status", "default/lost is not served")
 

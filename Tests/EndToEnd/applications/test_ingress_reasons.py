@@ -29,7 +29,8 @@ kind: TLSOption
 metadata: {name: strict}
 spec:
   clientAuth: {secretNames: [clients], clientAuthType: RequireAndVerifyClientCert}
----
+"""
+WITHOUT_OPTIONS = """
 apiVersion: traefik.io/v1alpha1
 kind: IngressRoute
 metadata: {name: other}
@@ -44,6 +45,37 @@ metadata: {name: lost}
 spec:
   routes: [{kind: Rule, match: Host(`lost.example`), middlewares: [{name: admins}], services: [{name: gone, port: 80}]}]
 """
+BOARD = """
+apiVersion: traefik.io/v1alpha1
+kind: IngressRoute
+metadata: {name: board}
+spec:
+  routes:
+    - {kind: Rule, match: Host(`new.example`), middlewares: [{name: admins}], services: [{name: web, port: 80}]}
+    - kind: Rule
+      match: Host(`www.old.example`, `old.example`)
+      syntax: v2
+      middlewares: [{name: admins}]
+      services: [{name: web, port: 80}]
+"""
+SOLVER = """
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata:
+  name: cm-acme-http-solver
+  labels: {acme.cert-manager.io/http01-solver: "true"}
+  annotations: {nginx.ingress.kubernetes.io/whitelist-source-range: "0.0.0.0/0,::/0"}
+spec:
+  ingressClassName: traefik
+  rules:
+    - host: strict.example
+      http:
+        paths:
+          - {path: /.well-known/acme-challenge/a, pathType: Exact, backend: {service: {name: web, port: {number: 80}}}}
+"""
+# What the application answers for a page that it lacks.
+NO_PAGE = "URL was not"
+OPTIONS = f"{ROUTER}.tls.options=default-strict@kubernetescrd"
 LIST = "nginx.ingress.kubernetes.io/whitelist-source-range"
 LISTED = f"{CREATE} solver --rule 'solver.example/*=web:80' --annotation {LIST}"
 NARROWED = f"muster kubectl annotate --overwrite ingress solver {LIST}=10.0.0.0/8"
@@ -78,19 +110,23 @@ def check_words(server: Machine) -> None:
     expect("and health holds", server, "muster health")
 
 
+def refuses_strangers(host: str) -> bool:
+    return "=000" in desk.shell(get(f"https://{host}", "--insecure") + " || true")
+
+
 def check_reports(server: Machine) -> None:
     """muster leaves these to Traefik, and says what that makes of them."""
     server.shell("muster kubectl create secret generic clients --from-file ca.crt=/var/lib/muster/kubernetes/ca.crt")
     server.shell("muster kubectl create secret generic users --from-file auth=/dev/stdin", stdin=users())
     server.shell("muster kubectl apply -f -", CLIENT_CERTIFICATES + "---" + WITHOUT_SERVICE)
     password = f"--class nginx {NGINX}/auth-type=basic {NGINX}/auth-secret"
-    options = f"{ROUTER}.tls.options=default-strict@kubernetescrd"
     server.shell(
         f"""{CREATE} tool --rule 'tool.example/*=web:80' {password}=gone
         {CREATE} works --rule 'works.example/*=web:80' {password}=users
-        {CREATE} mixed --rule 'mixed.example/*=web:80' {options}
-        {CREATE} strict --rule 'strict.example/*=web:80' {options}"""
+        {CREATE} mixed --rule 'mixed.example/*=web:80' {OPTIONS}
+        {CREATE} strict --rule 'strict.example/*=web:80' {OPTIONS}"""
     )
+    server.shell("muster kubectl apply -f -", WITHOUT_OPTIONS)
     reasons = ["tool gets a denial", "auth secret", "lost its client certificates", "default/lost"]
     expect("each lost protection fails health", server, "muster health", *reasons, code=1)
     require("the others are not named", not re.search("default/(works|strict)", server.shell("muster status")))
@@ -99,14 +135,41 @@ def check_reports(server: Machine) -> None:
     refused(
         "no Ingress may cost a host its TLS options", server, f"{CREATE} late --rule 'strict.example/a=web:80'", "TLS"
     )
-    stranger = get("https://strict.example", "--insecure") + " || true"
-    require("a denial costs its host no client certificates", "=000" in desk.shell(stranger))
-    server.shell("muster kubectl delete ingress/tool ingress/works ingress/mixed ingress/strict ingressroute/lost")
+    require("a denial costs its host no client certificates", refuses_strangers("strict.example"))
+    server.shell("muster kubectl delete ingress/tool ingress/works ingress/mixed ingressroute/lost")
     refused("a list without effect is refused", server, f"{LISTED}=10.0.0.0/8", "has no effect")
     server.shell(f"{LISTED}=0.0.0.0/0,::/0")
     server.shell(f"{SNIPPET}='more_set_headers \"X-Frame-Options: DENY\";'")
     refused("so is a snippet that keeps somebody out", server, f"{SNIPPET}='deny all;'", "has no effect")
     refused("also in place of one that admits everybody", server, NARROWED, "has no effect")
+
+
+def check_options(server: Machine) -> None:
+    """No neighbour costs a site its client certificates. The host `strict.example` has them."""
+    early = f"{CREATE} early --rule 'shop.example/a=web:80' {OPTIONS}"
+    refused("no Ingress may bring TLS options to a host without them", server, early, "TLS")
+    server.shell("muster kubectl apply -f -", SOLVER)
+    expect("cert-manager's solver is served", desk, get("strict.example/.well-known/acme-challenge/a"), NO_PAGE)
+    require("and costs its host no client certificates", refuses_strangers("strict.example"))
+    server.shell(
+        f"""{CREATE} all --rule '*.family.example/*=web:80' {OPTIONS}
+        {CREATE} guests --rule 'guests.family.example/docs*=web:80'
+        {CREATE} typo --rule 'typo.example/hostname*=web:80' {ROUTER}.tls.options=default-stritc@kubernetescrd"""
+    )
+    for page, words in ("guests.family.example", "=403"), ("guests.family.example/docs", NO_PAGE):
+        expect(f"below a wildcard, {page} gives {words}", desk, get(f"https://{page}", "--insecure"), words)
+    require("the wildcard asks for certificates", refuses_strangers("photos.family.example"))
+    expect("a site without its TLSOption is closed", desk, get("https://typo.example/hostname", "--insecure"), "=403")
+    server.shell("muster kubectl delete ingress cm-acme-http-solver strict all guests typo")
+
+
+def check_overreach(server: Machine) -> None:
+    """Plain Traefik gives `/hostname` to the prefix `/host`."""
+    server.shell("muster kubectl apply -f -", BOARD)
+    server.shell(f"{CREATE} short --rule 'new.example/host*=web:80' --rule 'old.example/host/and/more*=web:80'")
+    for host, prefix in ("new.example", "/host"), ("old.example", "/host/and/more"):
+        expect(f"{host} has an open prefix", desk, get(f"{host}{prefix}/a"), NO_PAGE)
+        expect("which takes no other path from a protected IngressRoute", desk, get(f"{host}{prefix}name"), "=401")
 
 
 def check_privacy(server: Machine) -> None:
@@ -132,7 +195,7 @@ def check_own_settings(cluster: Cluster, server: Machine) -> None:
     server.shell("""muster kubectl patch ingress rest -p '{"spec": {"defaultBackend": null}}'""")
     cluster.type(server, "muster set traefik.api.dashboard=true traefik.log.format=json")
     expect("the operator can turn the API on", desk, get("spy.example/api/version"), "=200")
-    expect("the guard of /host leaves /hostname to the application", desk, get("rest.example/hostname"), "URL was not")
+    expect("the guard of /host leaves /hostname to the application", desk, get("rest.example/hostname"), NO_PAGE)
     server.shell(f"{CREATE} rank --rule 'rank.example/*=web:80' {ROUTER}.priority=high")
     expect("muster still asks it, and reads a log in JSON", server, "muster status", "Failed to parse annotations")
 
@@ -149,5 +212,7 @@ def test_ingress_reasons(cluster: Cluster) -> None:
     check_words(server)
     check_privacy(server)
     check_reports(server)
+    check_options(server)
+    check_overreach(server)
     check_default_backend(server)
     check_own_settings(cluster, server)
