@@ -41,7 +41,9 @@ class Router:
     priority: int
     # `web` counts only if the route takes plain HTTP there.
     entry_points: frozenset[str]
-    is_enabled: bool = True
+    is_enabled: bool
+    # The number of the site that it comes from.
+    site: int | None
 
     def takes(self, request: Request) -> bool:
         entry_point = "websecure" if request.is_secure else "web"
@@ -60,5 +62,7 @@ def read_routers(listed: list[dict[str, Any]]) -> list[Router]:
         usable = {"websecure"} if "tls" in router else {"web"}
         if entry_points := frozenset(router["entryPoints"]) & usable:
             priority, is_enabled = router.get("priority", 0), router["status"] != "disabled"
-            routers.append(Router(router["rule"], priority, entry_points, is_enabled))
+            name = re.search(r"seed\d+-(\d+)", router["name"])
+            site = int(name[1]) if name else None
+            routers.append(Router(router["rule"], priority, entry_points, is_enabled, site))
     return routers

@@ -4,6 +4,10 @@
 2. A request that plain Traefik gives to an IngressRoute or an HTTPRoute stays there, unless the first law takes it.
 3. Any other request that plain Traefik serves is served by the same site, or by the one that the specification names.
 4. Plain HTTP is redirected exactly for the paths of an Ingress that asks for it.
+
+The specification orders only the rules of Ingresses. So plain Traefik decides between an Ingress and another kind,
+unless an open IngressRoute is no more specific than a protected path. Two more things are outside the specification: an
+alias counts as a host against a rule for any host, and a chosen priority decides between two protections.
 """
 
 import re
@@ -27,6 +31,8 @@ class Claim:
     is_specified: bool
     # The specification gives no order for a pattern, or for a priority.
     is_ordered: bool
+    # Whether only Traefik's reading of a prefix matches, as `/api` does `/apiary`.
+    is_overreach: bool
 
     @property
     def rank(self) -> tuple[int, int, bool]:
@@ -54,7 +60,10 @@ class Laws:
             if rule.host in names or rule.host and site.annotations.get(NGINX + "server-alias") == host
         ]
         self.names = names
-        self.sites = {site.number: site for site, _ in self.rules}
+        # A canary also answers for the aliases of the Ingress that has its rules.
+        own = [site for site, _ in self.rules]
+        canaries = [site for site in sites if site.is_canary and any(site.rules == each.rules for each in own)]
+        self.sites = {site.number: site for site in own + canaries}
         # As in ingress-nginx, one such Ingress turns all prefixes of its host into patterns.
         self.pattern_hosts = {rule.host for site, rule in self.rules if NGINX + "use-regex" in site.annotations}
 
@@ -69,7 +78,8 @@ class Laws:
             is_specified = (path + "/").startswith(rule.path.rstrip("/") + "/")
             matches = is_specified or site.kind != "nginx" and path.startswith(rule.path)
         is_ordered = not is_pattern and not site.annotations.get(ROUTER + "priority", "").isdigit()
-        return Claim(site, rule, is_specified and rule.host in self.names, is_ordered) if matches else None
+        is_named = rule.host in self.names
+        return Claim(site, rule, is_specified and is_named, is_ordered, not is_specified) if matches else None
 
     def violation(self, request: Request, plain: Answer, answer: Answer) -> str | None:
         matching = [claim for site, rule in self.rules if (claim := self.claim(site, rule, request.path))]
@@ -77,52 +87,58 @@ class Laws:
         ingresses = [claim for claim in claims if claim.site.is_ingress and not claim.site.is_canary]
         # An open Ingress without a route claims nothing, but a protected one does.
         owners = best([each for each in ingresses if each.is_specified and (each.site.works or each.site.is_protected)])
+        winners = self.winners(request)
         served = self.sites.get(answer.site) if answer.site is not None else None
+        # Traefik orders the routes of one priority by chance, so plain Traefik could have given this answer as well.
+        if served and served in winners:
+            plain = answer
         before = self.sites.get(plain.site) if plain.site is not None else None
         if answer == REDIRECTED:
-            return self.unasked_redirect(request, matching, owners, before)
+            return self.unasked_redirect(request, matching, owners, winners)
+        if served and served.is_protected and answer.status == 200 and not request.has_password:
+            return f"a stranger gets {answer}, which is protected"
         is_own = any(claim.site == served and claim.is_specified for claim in claims)
         if served and served.redirects and is_own and not request.is_secure:
             return f"site {served.number} asks for a redirect, and answers"
         if before and not before.is_ingress and not self.must_yield(before, claims, owners):
             # A dropped route may have stood above it.
             is_lost = any(each.site.is_broken and (answer == DENIED or each.site == served) for each in ingresses)
-            is_kept = answer == plain or is_lost or self.is_tied(request)
+            is_tied = any(site.is_ingress for site in winners) and self.answers_for(answer, owners)
+            is_kept = answer == plain or is_lost or is_tied
             return None if is_kept else f"plain Traefik gives {plain} by another kind, and muster's {answer}"
-        # The specification knows no alias.
-        if answer == plain and any(claim.rule.host not in self.names for claim in claims):
-            return None
-        # It matches the host first. So a rule for any host has no claim to what a host's own rule gets.
-        if answer == plain and owners and not owners[0].rule.host:
-            if any(claim.site == before and claim.rule.host for claim in ingresses):
-                return None
-        # Traefik's prefix `/api/` does not match `/api`. That needs no cure while nothing answers there.
+        # No application is reached, and plain Traefik serves nothing.
         if answer == plain == NOT_FOUND:
             return None
         if any(owner.site.is_protected for owner in owners):
-            # An IngressRoute with a longer path may get its requests back from an alias's long rule.
-            if any(not each.site.is_ingress and each.site == served and each.rank > owners[0].rank for each in claims):
+            aliases = [claim for claim in ingresses if claim.rule.host not in self.names]
+            if answer == plain and not owners[0].rule.host and self.answers_for(answer, aliases):
                 return None
             return self.hole(request, answer, ingresses, owners)
-        is_tied = self.is_tied(request) or self.is_tied(replace(request, wants_canary=False))
-        if not before or is_tied and answer != DENIED:
+        if not before:
             return None
+        if served and served.kind == "IngressRoute" and not self.answers_for(plain, owners):
+            # The specification does not give it to plain Traefik's choice, and that has won only by matching beyond the
+            # segments of its prefix, or by the longer rule of its canary.
+            is_overreach = any(claim.is_overreach for claim in ingresses if self.answers_for(plain, [claim]))
+            if is_overreach or served in self.winners(replace(request, wants_canary=False)):
+                return None
         return self.harm(plain, answer, ingresses, owners)
 
-    def is_tied(self, request: Request) -> bool:
-        """Traefik orders the routes of one priority by chance."""
-        priorities = [router.priority for router in self.routers if router.takes(request)]
-        return priorities.count(max(priorities, default=0)) > 1
+    def winners(self, request: Request) -> list[Site]:
+        """Returns the sites whose routes have the highest priority in plain Traefik."""
+        routers = [router for router in self.routers if router.takes(request)]
+        top = max((router.priority for router in routers), default=0)
+        return [self.sites[each.site] for each in routers if each.priority == top and each.site in self.sites]
 
     @staticmethod
     def must_yield(other: Site, claims: list[Claim], owners: list[Claim]) -> bool:
-        """An open IngressRoute with a host counts like an Ingress, if it is less specific."""
+        """An open IngressRoute counts like an Ingress, unless it is more specific."""
         own = [claim for claim in claims if claim.site == other]
         return (
             other.kind == "IngressRoute"
             and not other.is_protected
             and any(owner.site.is_protected for owner in owners)
-            and all(claim.rule.host and claim.rule.kind != "Exact" and claim.rank < owners[0].rank for claim in own)
+            and all(claim.rank <= owners[0].rank for claim in own)
         )
 
     def answers_for(self, answer: Answer, claims: list[Claim]) -> bool:
@@ -134,14 +150,20 @@ class Laws:
 
     def hole(self, request: Request, answer: Answer, ingresses: list[Claim], owners: list[Claim]) -> str | None:
         has_priority = [claim for claim in ingresses if claim.site.annotations.get(ROUTER + "priority", "").isdigit()]
-        # Between equal paths, a chosen priority decides.
-        excused = owners if any(owner in has_priority for owner in owners) else []
-        if answer.status == 200 and not request.has_password and not self.answers_for(answer, excused):
-            return f"a stranger gets {answer} at a path that site {owners[0].site.number} protects"
-        if request.has_password and not has_priority and all(owner.site.works for owner in owners):
-            if answer.status != 200 or not self.answers_for(answer, owners):
-                return f"the password of site {owners[0].site.number} gets {answer}"
-        return None
+        # The specification names no winner among equal paths. The protected one has to win, unless a priority decides.
+        protected = [owner for owner in owners if owner.site.is_protected]
+        allowed = owners if any(owner in has_priority for owner in owners) else protected
+        others = [claim for claim in ingresses if claim.site.is_protected]
+        if any(claim in has_priority for claim in others):
+            allowed = allowed + others
+        if answer.site is not None and not self.answers_for(answer, allowed):
+            return f"site {protected[0].site.number} protects the path, and the answer is {answer}"
+        if request.has_password and answer.status == 200 or not request.has_password and answer.status == 401:
+            return None
+        if answer.status == 200:
+            is_chosen = self.answers_for(answer, [claim for claim in allowed if not claim.site.is_protected])
+            return None if is_chosen else f"a stranger gets {answer}"
+        return None if any(claim.site.is_broken for claim in allowed) else f"a path that works gives {answer}"
 
     def harm(self, plain: Answer, answer: Answer, ingresses: list[Claim], owners: list[Claim]) -> str | None:
         # The order within one host is specified. A rule for other hosts may keep what plain Traefik gives it.
@@ -162,17 +184,17 @@ class Laws:
         return f"plain Traefik gives {plain}, and muster's gives {answer}"
 
     def unasked_redirect(
-        self, request: Request, matching: list[Claim], owners: list[Claim], before: Site | None
+        self, request: Request, matching: list[Claim], owners: list[Claim], winners: list[Site]
     ) -> str | None:
         """An Ingress that has no route for plain HTTP redirects what no better rule of its host takes."""
         for claim in matching:
             if claim.site.redirects and not request.is_secure:
-                is_shadowed = before and any(
+                is_shadowed = winners and any(
                     owner.rule.host == claim.rule.host and owner.rank >= claim.rank and owner.is_ordered
                     for owner in owners
                 )
                 is_only_secure = not claim.site.takes(request) and claim.site.takes(replace(request, is_secure=True))
-                if claim in owners or claim.site == before or claim.site.is_broken or self.is_tied(request):
+                if claim in owners or claim.site in winners or claim.site.is_broken:
                     return None
                 if is_only_secure and not (is_shadowed and claim.is_ordered and claim.is_specified):
                     return None

@@ -4,11 +4,13 @@ import subprocess
 import sys
 import time
 from collections import Counter
+from dataclasses import replace
 
 from support.routers import read_routers
 from support.site_bench import (
     API,
     INGRESSES,
+    MOST_SITES,
     PLAIN_API,
     PLAIN_PORTS,
     PORTS,
@@ -85,15 +87,21 @@ def install(api: API, name: str, sites: list[Site], address: str) -> None:
     wait_until("plain Traefik", lambda: all(host in str(plain_routers()) for host in hosts.values()))
 
 
+def compare(requests: list[Request], address: str) -> list[tuple[Request, Answer, Answer]]:
+    """Returns each request with the answers of plain Traefik and of muster's."""
+    return list(zip(requests, ask("127.0.0.1", PLAIN_PORTS, requests), ask(address, PORTS, requests), strict=True))
+
+
 def violations(seed: int, sites: dict[int, list[Site]], address: str, seen: Counter[str]) -> list[str]:
     """Counts in `seen` how the answers differ."""
     routers = read_routers(plain_routers())
     laws = {host: Laws(host, [site for each in sites.values() for site in each], routers) for host in hosts_of(seed)}
     requests = requests_for(seed, sites[seed])
     found = []
-    for request, plain, answer in zip(
-        requests, ask("127.0.0.1", PLAIN_PORTS, requests), ask(address, PORTS, requests), strict=True
-    ):
+    answers = compare(requests, address)
+    # The password changes nothing where nobody asks for it.
+    asked = [request for request, plain, answer in answers if 401 in (plain.status, answer.status)]
+    for request, plain, answer in answers + compare([replace(each, has_password=True) for each in asked], address):
         if reason := laws[request.host].violation(request, plain, answer):
             found.append(f"{request}: {reason}")
         differences: dict[Answer, str] = {DENIED: "denied", REDIRECTED: "redirected"}
@@ -113,7 +121,9 @@ def try_seeds(api: API, seeds: list[int], address: str, seen: Counter[str]) -> l
         seen += counts
         if found:
             failed.append(seed)
-            print(f"seed {seed}: {len(found)} violations", *found[:6], *sites[seed], sep="\n  ", flush=True)
+            for_any_host = [site for each in sites.values() for site in each if site.number >= MOST_SITES]
+            shown = sites[seed] + [site for site in for_any_host if site not in sites[seed]]
+            print(f"seed {seed}: {len(found)} violations", *found[:6], *shown, sep="\n  ", flush=True)
     return failed
 
 

@@ -101,6 +101,8 @@ class Site:
         if self.kind == "HTTPRoute":
             head = {"apiVersion": "gateway.networking.k8s.io/v1", "kind": self.kind}
             return head | {"metadata": metadata, "spec": self.http_route(service)}
+        if self.rules[0].path == CHALLENGE:
+            metadata["labels"] = {"generated": "true", "acme.cert-manager.io/http01-solver": "true"}
         if self.kind == "nginx":
             # The plain Traefik goes by this annotation, which muster's copies lack.
             metadata["annotations"] = self.annotations | {"kubernetes.io/ingress.class": "nginx"}
@@ -114,6 +116,9 @@ class Site:
     def ingress_route(self, service: str) -> dict[str, Any]:
         middlewares = [{"name": self.middleware}] if self.middleware else []
         target = {"kind": "Rule", "middlewares": middlewares, "services": [{"name": service, "port": self.port}]}
+        # The syntax of Traefik 2 has no wildcards.
+        if self.number % 2 and not any("*" in rule.host for rule in self.rules):
+            target["syntax"] = "v2"
         routes = [target | {"match": self.rule_text(rule)} for rule in self.rules]
         return {"entryPoints": self.entry_points, "routes": routes}
 
@@ -206,12 +211,12 @@ def generate(seed: int) -> list[Site]:
 
 
 def requests_for(seed: int, sites: list[Site]) -> list[Request]:
+    """Returns those of a stranger."""
     has_canary = any(site.is_canary for site in sites)
     return [
-        Request(is_secure, host, path, wants_canary, has_password)
+        Request(is_secure, host, path, wants_canary)
         for is_secure in (False, True)
         for host in hosts_of(seed)
         for path in PATHS
         for wants_canary in ([False, True] if has_canary else [False])
-        for has_password in (False, True)
     ]
