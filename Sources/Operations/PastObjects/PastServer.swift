@@ -165,7 +165,7 @@ package final class PastServer {
   package func list(_ resource: String, only key: ObjectKey? = nil) throws -> [JSONValue] {
     let scope = key.map { ["--namespace=\($0.parts.namespace)", "--", $0.parts.name] }
     let (isSuccess, output) = try capture(
-      ["get", resource, "--output=json"] + (scope ?? ["--all-namespaces"]))
+      ["get", resource, "--output=json", "--show-managed-fields"] + (scope ?? ["--all-namespaces"]))
     // Warnings come before the list.
     let lines = output.split(separator: UInt8(ascii: "\n"))
     let start = lines.first { $0.elementsEqual("{".utf8) }?.startIndex
