@@ -78,6 +78,7 @@ extension ClusterHarness {
     arguments: beginnings)
   func missingDefaults(first: [String: String]) throws {
     var harness = try ClusterHarness.beginning(with: first)
+    try harness.report("0.8.0", on: 1)
     let before = harness.cluster.setup
     if !before.missingDefaults.isEmpty { try harness.rollOut(before.missingDefaults) }
     let after = harness.cluster.setup
@@ -113,6 +114,7 @@ extension ClusterHarness {
   func removed() throws {
     for key in SettingTable.removed.keys {
       var harness = ClusterHarness.formed()
+      try harness.report("0.8.0", on: 1)
       harness.append(.setup(.settingsRecorded([Setting(key, "off")])))
       try harness.rollOut(harness.cluster.setup.missingDefaults)
       #expect(harness.renamed.values == harness.values)
