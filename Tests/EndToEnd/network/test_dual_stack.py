@@ -6,8 +6,9 @@ import pytest
 from cluster import DUAL_STACK, Cluster
 from machines import Machine
 from networks import HOME
-from support.checks import expect
+from support.checks import expect, refused
 from support.nodes import require_health
+from support.traffic import web_pod
 
 ADDRESS = f"{HOME.PREFIX}201"
 SERVICE = f"""
@@ -48,6 +49,12 @@ def test_faults_of_ipv6(cluster: Cluster) -> None:
     server.shell("muster kubectl create -f -", stdin=SERVICE)
     fetch = f"curl --silent --show-error --max-time 2 http://[{ADDRESS}]:8090"
     expect("a visitor gets an answer with IPv6", Machine("desk"), fetch, "web")
+
+    pod = worker.shell(f"nsenter --net --target {web_pod(worker)} hostname -I").split()[1]
+    Machine("desk").shell(f"ip route add {pod} via {HOME.ipv6_address(worker)}")
+    direct = f"curl --silent --show-error --max-time 2 http://[{pod}]"
+    expect("a node reaches a peer's pod with IPv6", server, direct, "web")
+    refused("a neighbour with a route does not", Machine("desk"), direct, "curl: (28)")
 
     rule = f"PREROUTING --destination {ADDRESS} -p tcp -j DROP"
     for machine in cluster.machines:
