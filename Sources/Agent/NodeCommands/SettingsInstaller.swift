@@ -153,10 +153,8 @@ package struct SettingsInstaller: NodeOperation {
     values.merge(try self.values(with: ranges)) { _, own in own }
     values[SettingKey.domain] =
       chosen[SettingKey.domain] ?? directory.ownFlag("cluster-domain", of: .kubelet)
-    // A server of the last release would refuse the key.
-    if SettingTable.rows.pins.definition.obstacle(in: cluster) != nil {
-      values[SettingKey.pins] = nil
-    }
+    // A server of the last release would refuse the keys. The rollout of defaults brings them.
+    values = values.filter { SettingTable.definition(of: $0.key)?.obstacle(in: cluster) == nil }
     if values[SettingKey.ownEncryption] == nil {
       values[SettingKey.secretsKey] = try files.storeNewSecretsKey()
     }

@@ -188,9 +188,9 @@ struct ComponentFiles: Sendable {
     if plan.isHardened {
       lines += HardeningProfile.kubelet(
         for: plan.machine.kubeletRole ?? node.role,
-        endsPods: !SettingTable.rows.rebootKeepsPods.value(in: plan.settings))
+        endsPods: !plan.hasDefaults)
     }
-    if SettingTable.rows.limitProcesses.value(in: plan.settings) {
+    if plan.hasDefaults {
       lines += "podPidsLimit: \(try ProcessLimit.ofPod())\n"
     }
     return lines

@@ -72,6 +72,9 @@ struct ComponentPlan: Sendable {
 
   /// All flags of the operator.
   private var chosen: ComponentFlags { shared.overridden(by: overrides) }
+  /// Whether the rollout of this release's defaults has reached the node. What is new in the
+  /// kubelet's configuration waits for that, so that an upgraded package restarts no kubelet.
+  var hasDefaults: Bool { settings[SettingTable.rows.diskReserve.name] != nil }
   var isHardened: Bool { settings[SettingKey.hardening] == "on" }
 
   /// Nil unless this is a kubelet that is told to offer more pods than it has addresses for.

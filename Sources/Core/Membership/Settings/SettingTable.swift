@@ -116,14 +116,6 @@ package struct SettingTable: Sendable {
     "hardening", .onOff, default: "on", restarts: [.apiserver, .kubelet],
     help: "whether Secrets are encrypted and components have stricter flags",
     page: "Concepts/SecurityModel.md")
-  package let rebootKeepsPods = SettingRow(
-    "reboot-keeps-pods", .onOff, default: "on", restarts: [.kubelet], since: "0.8.0",
-    help: "whether the kubelet leaves pods to muster at a shutdown, so that they start again",
-    page: "Tasks/Restart.md")
-  package let limitProcesses = SettingRow(
-    "limit-processes", .onOff, default: "on", restarts: [.kubelet], since: "0.8.0",
-    help: "whether a pod gets at most half of its machine's processes and threads",
-    page: "Concepts/SecurityModel.md")
   package let previousSecretsKey = SettingRow(
     "secrets.previous-key", .secretFile, restarts: [.apiserver],
     help: "earlier keys, with which Secrets are only read", page: "Tasks/Security.md")
