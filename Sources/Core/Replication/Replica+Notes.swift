@@ -45,6 +45,12 @@ extension Replica {
     guard end - lastSign >= Trouble.delay, troubleRecorder.start <= end + Trouble.delay else {
       return
     }
+    // The clock may have jumped during an election that took a moment.
+    if let instant = troubleRecorder.contactInstant,
+      end - lastSign - now.monotonic.elapsed(since: instant) >= Trouble.delay
+    {
+      return noteJump(from: lastSign, to: end)
+    }
     let (condition, words) = Self.absence(after: contact)
     let name = cluster.name(of: options.node)
     let trouble = Trouble(
@@ -77,9 +83,7 @@ extension Replica {
       // A node that has just found its leader may only have adopted the cluster's time.
       let isSettled = isLeader || now.monotonic.elapsed(since: leaderSince) >= Trouble.delay
       let start = max(last.wall, cluster.lastTime)
-      guard isSettled, now.wall - start >= Trouble.delay else { return }
-      let cause = "the clock jumped ahead: the servers slept or were off, or their time was wrong"
-      note(Trouble.clockJumped, cause, from: start, to: now.wall, after: PendingNote.patience)
+      if isSettled, now.wall - start >= Trouble.delay { noteJump(from: start, to: now.wall) }
     } else if step <= .zero - Trouble.delay {
       troubleRecorder.notes[Trouble.clockJumped] = nil
       guard cluster.lastTime > now.wall + Trouble.delay else { return }
@@ -88,6 +92,11 @@ extension Replica {
       let cause = "the leader \(cluster.name(of: options.node)) stood still, and none took over"
       note(Trouble.noLeader, cause, from: last.wall, to: now.wall)
     }
+  }
+
+  private mutating func noteJump(from start: Timestamp, to end: Timestamp) {
+    let cause = "the clock jumped ahead: the servers slept or were off, or their time was wrong"
+    note(Trouble.clockJumped, cause, from: start, to: end, after: PendingNote.patience)
   }
 
   private mutating func note(

@@ -13,6 +13,8 @@ struct TroubleRecorder: Sendable {
   var isInContact = false
   /// The contact as it was at most `LeaderContact.interval` ago.
   var signOfLife: LeaderContact?
+  /// When this start last had that contact.
+  var contactInstant: Instant?
   /// The time of the last check.
   var lastCheck: ClockReading?
   var hasKnownLeader = false
@@ -88,6 +90,7 @@ extension Replica {
     let until = isRecorded ? now.wall : troubleRecorder.contact?.recordedUntil
     var contact = LeaderContact(time: now.wall, recordedUntil: until)
     troubleRecorder.contact = contact
+    troubleRecorder.contactInstant = now.monotonic
     let age = troubleRecorder.signOfLife.map { (now.wall - $0.time).magnitude }
     contact.wasRunning = true
     if age ?? LeaderContact.interval >= LeaderContact.interval {
