@@ -11,8 +11,8 @@ package struct Observation: Hashable, Sendable {
   package var hasLeader = true
   /// Whether the datastore is full, or refuses its clients; nil to go by the log.
   package var refusesWrites: Bool?
-  /// Whether the observer leads the datastore, and has committed a write in the last seconds.
-  package var hasRecentCommit = false
+  /// Whether the observer leads the datastore, and a majority acknowledges what it appends.
+  package var isCommitting = false
   /// The nodes whose API server has failed its last check. The log records that only later.
   package var unreadyAPIServers: Set<NodeID> = []
   /// Whether the leader is about to stop.
@@ -78,7 +78,7 @@ package struct Observation: Hashable, Sendable {
   /// Returns this observation as it would be with some nodes switched off.
   package func without(_ nodes: some Sequence<NodeID>) -> Observation {
     var rest = self
-    rest.hasRecentCommit = false
+    rest.isCommitting = false
     for node in nodes { rest[node] = .silent }
     return rest
   }

@@ -47,7 +47,7 @@ package struct Verdict: Hashable, Sendable {
       observation.hasLeader && tolerance { observation[$0].acknowledgesWrites }.hasQuorum
     refusesWrites = observation.refusesWrites ?? (cluster.troubles[.refusal] != nil)
     // A voter with a full disk is unfit, but acknowledges writes while its request log has room.
-    let isCommitting = observation.hasRecentCommit && acknowledging.hasQuorum
+    let isCommitting = observation.isCommitting && acknowledging.hasQuorum
     takesWrites = (acknowledgesWrites || isCommitting) && !refusesWrites
     readyAPIServers =
       cluster.runsKubernetes

@@ -40,7 +40,7 @@ package struct WhatIfSimulation {
     // If enough voters are there, one of them is elected.
     observation.hasLeader = true
     observation.clock = nil
-    observation.hasRecentCommit = false
+    observation.isCommitting = false
     self.observation = observation
     initial = observation
     electIfLeaderIsGone()

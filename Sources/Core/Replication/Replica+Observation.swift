@@ -45,7 +45,7 @@ extension Replica {
       clock: now.wall)
     observation.troubled = roleReconciler.troubles.troubled
     observation.isLeaderStopping = isStopping
-    observation.hasRecentCommit = datastores.own(at: now.monotonic)?.hasRecentCommit == true
+    observation.isCommitting = datastores.own(at: now.monotonic)?.isCommitting == true
     for id in cluster.controlPlane.map(\.id) where id != options.node {
       guard let progress = raft.progress(of: id.rawValue), progress.lastContact != nil else {
         observation[id] = fitness(ofUnheard: id)

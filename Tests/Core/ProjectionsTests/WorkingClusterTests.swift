@@ -67,7 +67,7 @@ import Testing
     #expect(simulation.verdict.isHighlyAvailable)
   }
 
-  @Test("A full datastore takes no writes, and a recent commit shows that one does")
+  @Test("A full datastore takes no writes, and one that commits does")
   func writes() {
     let cluster = cluster([Self.server, Self.server, Self.server])
     var observation = Observation(recorded: cluster)
@@ -77,7 +77,7 @@ import Testing
     observation.refusesWrites = false
     for node in [NodeID(2), NodeID(3)] { observation[node] = .noDatastore }
     #expect(!Verdict(cluster, observation).takesWrites)
-    observation.hasRecentCommit = true
+    observation.isCommitting = true
     let verdict = Verdict(cluster, observation)
     #expect(verdict.takesWrites && !verdict.isHighlyAvailable)
   }

@@ -14,8 +14,8 @@ package struct DatastoreProgress: Hashable, Sendable {
   /// The members that have the datastore's newest records; nil if this node does not lead it.
   package var caughtUp: [PeerID]?
 
-  /// Whether this node leads the datastore, and has committed an entry in the last seconds.
-  var hasRecentCommit = false
+  /// Whether this node leads the datastore, and a majority acknowledges what it appends.
+  var isCommitting = false
 
   package var condition: Condition
   /// Whether it comes from a running datastore, so that a lack of further reports is a fault.

@@ -128,10 +128,18 @@ extension DatastoreReplica {
       rolesIndex: current ? roles?.index ?? 0 : 0, caughtUp: isLeader ? caughtUp.map(\.id) : nil,
       condition: condition)
     progress.begunIndex = position.rolesIndex
-    progress.hasRecentCommit =
-      isLeader && lastCommit.map { now < $0.time + DatastoreProgress.interval * 2 } == true
+    progress.isCommitting = isCommitting
     progress.isRepeated = true
     return progress
+  }
+
+  /// Whether this node leads, a majority answers it, and no entry waits long for its commit.
+  private var isCommitting: Bool {
+    func isRecent(_ time: Instant) -> Bool { now < time + DatastoreProgress.interval * 2 }
+    guard isLeader, !isDiskUnfit, isRecent(awaitedCommit.since) else { return false }
+    let voters = raft.progress.filter { raft.configuration.isVoter($0.id) }
+    let answering = voters.count { $0.id == node || isCaughtUp($0) && isRecent($0.contactTime) }
+    return answering > voters.count / 2
   }
 
   private var condition: DatastoreProgress.Condition {

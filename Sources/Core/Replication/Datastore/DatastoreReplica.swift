@@ -120,8 +120,8 @@ package struct DatastoreReplica: Sendable {
   /// How often the current transfer of leadership has been renewed.
   var transferRenewals = 0
   var isDiskFull = false
-  /// The newest entry that this node has committed as the leader.
-  var lastCommit: (index: Index, time: Instant)?
+  /// An entry that is not committed yet, and since when it waits.
+  var awaitedCommit: (index: Index, since: Instant) = (0, .zero)
   var appendWatch = AppendWatch()
   var abstention = DatastoreAbstention()
   var peers: DatastorePeers
@@ -273,7 +273,9 @@ package struct DatastoreReplica: Sendable {
     } while haltReason == nil && rounds < 64
       && (raft.hasEffects || raft.leader != nil && submissions.canSend(at: now))
     followLeadership()
-    if isLeader, raft.commitIndex != lastCommit?.index { lastCommit = (raft.commitIndex, now) }
+    if !isLeader || raft.commitIndex >= awaitedCommit.index {
+      awaitedCommit = (raft.lastIndex, now)
+    }
     sendNotes()
     defer { effects = DatastoreEffects() }
     effects.halt = haltReason
