@@ -162,7 +162,8 @@ extension ControllerBench {
     try await bench.settle()
     #expect(bench.api[Ingress.self, "shop/admin"]?.metadata.labels["muster/other-class"] != nil)
     #expect(try bench.ownRoutes("guard").isEmpty)
-    try await bench.waitForAlert(with: "shop/admin is not served", "ingressClassName")
+    try await bench.waitForAlert(with: "shop/admin is not served by muster's Traefik")
+    #expect(bench.group.alerts.map { $0.fix.contains(#""ingressClassName":"traefik""#) } == [true])
     try bench.api.edit(Ingress.self, "shop/admin") {
       $0.metadata.labels["muster/other-class"] = "true"
     }

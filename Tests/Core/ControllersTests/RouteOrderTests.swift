@@ -215,10 +215,14 @@ private struct Arrangement {
     #expect(Arrangement([site("/api")], beside: open).additions == [])
   }
 
-  @Test("A protected rule for any host gets what a host's prefix takes beyond its segments")
-  func overreachFromAnyHost() {
-    let arranged = Arrangement([site("/admin", on: "").with(password), site("/a")])
-    #expect(arranged.additions == ["denial /admin", "copy /admin"])
+  @Test("An open IngressRoute that yields to a path does so with its keepers, too")
+  func yieldingKeeper() throws {
+    let own = site("/").with(["router.middlewares": "own@file", "router.priority": "5"])
+    let rival = site("/", on: "").with(["router.priority": "100"])
+    let arranged = Arrangement(
+      [own, rival, site("/g", on: "").with(password)],
+      beside: ingressRoute("PathPrefix(`/grafana`)", isProtected: false))
+    #expect(arranged.additions == ["denial /g", "copy /g", "keeper /g", "denial /", "copy /"])
   }
 
   @Test("An open IngressRoute that has lost to an alias gets no keeper")

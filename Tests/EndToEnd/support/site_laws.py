@@ -7,7 +7,7 @@
 
 The specification orders only the rules of Ingresses. So plain Traefik decides between an Ingress and another kind,
 unless an open IngressRoute is no more specific than a protected path. Two more things are outside the specification: an
-alias counts as a host against a rule for any host, and a chosen priority decides between two protections.
+alias counts as a host, and a chosen priority decides between two protections.
 """
 
 import re
@@ -110,17 +110,19 @@ class Laws:
         if answer == plain == NOT_FOUND:
             return None
         if any(owner.site.is_protected for owner in owners):
-            aliases = [claim for claim in ingresses if claim.rule.host not in self.names]
-            if answer == plain and not owners[0].rule.host and self.answers_for(answer, aliases):
+            # "Incoming requests are first evaluated for a host match", so a rule for any host has no claim to what
+            # plain Traefik gives to a rule for this host.
+            named = [claim for claim in ingresses if claim.rule.host]
+            if answer == plain and not owners[0].rule.host and self.answers_for(answer, named):
                 return None
             return self.hole(request, answer, ingresses, owners)
         if not before:
             return None
-        if served and served.kind == "IngressRoute" and not self.answers_for(plain, owners):
-            # The specification does not give it to plain Traefik's choice, and that has won only by matching beyond the
-            # segments of its prefix, or by the longer rule of its canary.
+        if served and served.kind == "IngressRoute":
+            # The specification gives a prefix nothing beyond its segments, and it knows no header for canaries.
             is_overreach = any(claim.is_overreach for claim in ingresses if self.answers_for(plain, [claim]))
-            if is_overreach or served in self.winners(replace(request, wants_canary=False)):
+            is_next = is_overreach and not self.answers_for(plain, owners)
+            if is_next or served in self.winners(replace(request, wants_canary=False)):
                 return None
         return self.harm(plain, answer, ingresses, owners)
 

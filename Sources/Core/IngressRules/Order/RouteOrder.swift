@@ -172,7 +172,13 @@ struct RouteOrder {
   private func competitors(of path: IngressPath) -> [Int] {
     guard path.role == .protected else { return [] }
     let open = rules.filter { $0.yields(to: path) }.map(\.priority)
-    let hosts = byHost.filter { path.host.isEmpty || HostName.covers([path.host], $0.key) }
+    let keepers = (open.isEmpty ? [] : additions).filter {
+      guard case .keeper(let rule, _) = $0.kind else { return false }
+      return rule.yields(to: path) && HostName.overlap($0.path.host, path.host)
+        && path.mayOverlap($0.path)
+    }
+    // A rule for any host is left out: Kubernetes matches the host first.
+    let hosts = byHost.filter { HostName.covers([path.host], $0.key) }
     let loose = hosts.values.flatMap { neighbours in
       neighbours.filter { other in
         other.isLoose && path.rank.lexicographicallyPrecedes(other.rank)
@@ -181,7 +187,7 @@ struct RouteOrder {
           && !neighbours.contains { Self.stands($0, between: path, and: other) }
       }
     }
-    return (open + loose.map(\.highest)).filter { $0 >= path.lowest - 1 }
+    return (open + keepers.map(\.priority) + loose.map(\.highest)).filter { $0 >= path.lowest - 1 }
   }
 
   /// Returns whether a prefix is more specific than one path, and gets all that another one leaves.

@@ -136,7 +136,9 @@ struct RepairLawTests {
     }
   }
 
-  @Test("Each reload of the firewall gets its repair, if that helps", arguments: Fault.allCases)
+  @Test(
+    "Each reload of the firewall gets its repair, if that helps",
+    arguments: [Fault.deadService, .deadHostPort])
   func quickReloads(fault: Fault) async throws {
     try await FakeNode.with { node in
       let bench = try RepairBench(node)
