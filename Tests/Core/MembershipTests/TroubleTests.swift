@@ -135,6 +135,7 @@ struct TroubleTests {
       return harness.cluster.recordable(troubles, at: harness.now)
     }
     for n in 4...20 { try harness.join(n, .worker) }
+    harness.now = harness.now + Trouble.startTime * 2
     for n in 4...19 {
       try harness.submit(.enterMaintenance(.init(target: "n\(n)", duration: nil)))
       for trouble in failing(n) { try harness.submit(.recordTrouble(.began(trouble))) }

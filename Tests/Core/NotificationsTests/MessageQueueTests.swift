@@ -42,8 +42,9 @@ private struct Servers {
     -> [String]
   {
     var phone: [String] = []
-    for _ in 0..<seconds / 5 {
-      second += 5
+    let step = seconds > 3600 ? 600 : 5
+    for _ in 0..<seconds / step {
+      second += step
       let now = Instant.zero + .seconds(second)
       for rank in queues.indices {
         let record = adopted[rank] < records.count ? records.last : nil
