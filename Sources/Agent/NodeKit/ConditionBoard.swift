@@ -161,9 +161,11 @@ extension Condition {
 extension Alert {
   /// Alerts of a lower rank cause those of a higher one.
   fileprivate var rank: Int {
-    if !isAboutKubernetes || isOne(of: .deadDisk) { return 0 }
+    if !isAboutKubernetes { return 0 }
     if isOne(of: "all-programs", .components, .podNetwork) { return 1 }
-    return isOne(of: .fence, .volumeReach, .volumeData) ? 2 : 3
+    if isOne(of: .fence, .volumeReach, .volumeData) { return 2 }
+    // Its advice is a fence, after which the alerts above have the next step.
+    return isOne(of: .deadDisk) ? 3 : 4
   }
 
   /// Its texts come from other programs and nodes, and go to terminals and into metrics.

@@ -16,6 +16,6 @@ struct DiskKeeper: Keeper {
     pass.report(
       Alert(
         .deadDisk, of: node, text: "the disk of the volumes on \(node) gives only I/O errors",
-        fix: "mend that disk. If it is dead for good: muster fence \(node)"))
+        fix: "mend or replace that disk. To give up the volumes on it: muster fence \(node)"))
   }
 }
