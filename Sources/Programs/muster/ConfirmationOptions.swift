@@ -48,7 +48,8 @@ struct ConfirmationOptions: ParsableArguments {
       let limit = Duration.seconds(mayPause || mustKnow ? 15 : 5)
       preview = try await Self.preview(verb, target, force, agent, timeout: limit)
     } catch  where mustKnow && !Self.isForCommand(error, agent) {
-      throw Self.unknownEffects(Self.reason(for: error))
+      let way = verb == "leave" ? ". To leave without the others: muster leave --local" : ""
+      throw Self.unknownEffects(Self.reason(for: error) + way)
     } catch {
       try await Self.warnOfUnknownEffects(
         error, keeping: subject ?? target ?? "this node", mayPause: mayPause, agent)

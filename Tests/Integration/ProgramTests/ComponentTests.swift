@@ -135,7 +135,9 @@ extension Program {
         let health = try await n2.run("health")
         #expect(health.out.contains("luck") && !health.out.contains("\u{1b}"), "\(health)")
 
-        try await n2.succeed("leave")
+        // The stand-ins do not say what the node would lose.
+        #expect(try await n2.run("leave").code == 7)
+        try await n2.succeed("leave", "--yes")
         try await n2.waitUntil("status", says: "kubernetes: 1 of 1 api server ready")
         #expect(key(n2) != nil && key(n2) != key(n1))
       }

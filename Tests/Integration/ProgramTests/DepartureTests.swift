@@ -76,7 +76,7 @@ extension Program {
         nodes[2].kill()
         try await eventually("n1 knows no leader") { try await nodes[0].status().leader == nil }
         for node in [nodes[0], worker] {
-          let outcome = try await node.run("leave", "--timeout", "1s")
+          let outcome = try await node.run("leave", "--yes", "--timeout", "1s")
           #expect(outcome.code == 7, "\(outcome)")
           #expect(outcome.err.contains("muster leave --local"), "\(outcome)")
           #expect(outcome.err.contains("muster remove-node \(node.name)"), "\(outcome)")

@@ -119,7 +119,7 @@ extension Program {
         #expect(try await n1.run("enable", "dns").err.contains("has no coredns"))
         #expect(try await n1.run("enable", "kubeflow").err.contains("kubectl apply"))
         #expect(try await n1.run("reset").code == 3)
-        try await w1.succeed("leave")
+        try await w1.succeed("leave", "--yes")
         let alone = try await w1.status().cluster
         try await w1.succeed("reset")
         #expect(try await w1.status().cluster != alone)

@@ -120,6 +120,9 @@ extension ProgramInTrouble {
         #expect(over.code == 3 && over.err.contains("other members (n2, n3)"), "\(over)")
         #expect(over.err.contains("name a new directory (--data-dir NEW)"), "\(over)")
         try await old[0].start()
+        let early = try await seed(fresh, from: file)
+        #expect(early.code == 3 && early.err.contains("add --force"), "\(early)")
+        for node in old { node.kill() }
         #expect(try await seed(fresh, from: file).code == 0)
         let twice = try await seed(fresh, from: file)
         #expect(twice.code == 3 && twice.err.contains("had other members"), "\(twice)")
@@ -152,6 +155,7 @@ extension ProgramInTrouble {
           let outcome = try await old.run(arguments + ["--file", file])
           #expect(outcome.code == 65 && outcome.err.contains("Event \(last) is lost"), "\(outcome)")
         }
+        old.kill()
         let fresh = sandbox.addNode("m1")
         let made = try await seed(fresh, from: file)
         #expect(made.code == 65 && made.err.contains("Event \(last) is lost"), "\(made)")
@@ -168,6 +172,7 @@ extension ProgramInTrouble {
         for _ in 0..<5 { try await other.succeed("add-node") }
         let file = sandbox.directory.appendingPathComponent("old.muster").path
         try await other.succeed("export", file)
+        other.kill()
         // The node has run before, and is a cluster of its own.
         let node = try await sandbox.startNode("m1")
         let own = try await node.status().cluster

@@ -50,7 +50,7 @@ extension ProgramInTrouble {
         try await expectCountdown(["role", "n2", "worker"], on: worker, after: "This costs")
         for server in servers { server.kill() }
         try await expectCountdown(["role", "n2", "worker"], on: worker, after: "are unknown")
-        try await expectRefusal(["leave"], on: worker, code: 7, for: "the effects are unknown")
+        try await expectRefusal(["leave"], on: worker, code: 7, for: "muster leave --local")
         try FileManager.default.createDirectory(
           atPath: worker.data + "-volumes/pvc-1", withIntermediateDirectories: true)
         try await expectRefusal(["leave", "--local"], on: worker, code: 3, for: "data of pvc-1")

@@ -250,11 +250,11 @@ private final class ChaosCluster {
     let servers = connectedNodes(.server)
     guard let node = randomElement(of: nodes(.server).count > 3 ? servers : connectedNodes(.worker))
     else { return }
-    let leave = try await node.run(["leave", "--timeout", "30s"])
+    let leave = try await node.run(["leave", "--yes", "--timeout", "30s"])
     if leave.code == 0 { return setRole(node, .outside) }
     if leave.code == 3 { return }
     try await restoreNodes()
-    let again = try await node.run(["leave", "--timeout", "60s"])
+    let again = try await node.run(["leave", "--yes", "--timeout", "60s"])
     // The node may have left in the meantime, and then is a cluster of its own.
     #expect(again.code == 0 || again.code == 1, "\(node.name) could not leave: \(leave)\(again)")
     setRole(node, .outside)
@@ -266,14 +266,14 @@ private final class ChaosCluster {
     else { return }
     node.kill()
     let remove = try await other.run([
-      "remove-node", node.name, "--force", "--reason", "torment", "--timeout", "30s",
+      "remove-node", node.name, "--force", "--reason", "torment", "--yes", "--timeout", "30s",
     ])
     if remove.code != 0 {
       try await node.start()
       if remove.code == 3 { return }
       try await restoreNodes()
       let again = try await other.run([
-        "remove-node", node.name, "--force", "--reason", "torment", "--timeout", "60s",
+        "remove-node", node.name, "--force", "--reason", "torment", "--yes", "--timeout", "60s",
       ])
       #expect([0, 6].contains(again.code), "\(node.name) stays: \(remove)\(again)")
     } else {
@@ -291,7 +291,7 @@ private final class ChaosCluster {
       let host = randomElement(of: connectedNodes(.server))
     else { return }
     guard try await currentStatus(of: host) != nil,
-      try await node.run(["leave", "--timeout", "30s"]).code == 0
+      try await node.run(["leave", "--yes", "--timeout", "30s"]).code == 0
     else { return }
     setRole(node, .outside)
     node.kill()
