@@ -281,7 +281,7 @@ extension ControllerBench {
         return backup
       }
     }
-    let newest = backups(round: 10, age: 0)
+    let newest = backups(round: bench.host.cluster().setup.savedRound(of: "pvc-a"), age: 0)
     let (recent, old) = (backups(round: 8, age: 120), backups(round: 6, age: 301))
     try fence()
     let problem = "n3 did not get it (restic: in the backups of pvc-a: a file is gone)"
