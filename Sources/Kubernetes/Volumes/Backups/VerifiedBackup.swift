@@ -69,17 +69,21 @@ struct VerifiedBackup {
 
   func save(_ content: Content, as label: StoredBackup) async throws -> SavedData {
     guard listed == nil else { return try await saveAndCheck(content, as: label) }
-    if try await saveInOneRun(content, as: label) {
-      return SavedData(name, at: label.time, label.kind)
-    }
+    let report = try await saveInOneRun(content, as: label)
+    if let report, report.loss == nil { return SavedData(name, at: label.time, label.kind) }
     var opened = self
     try await opened.open()
-    return try await opened.saveAndCheck(content, as: label)
+    var data = try await opened.saveAndCheck(content, as: label)
+    // The first run may have sent all that was lost, and then the check finds nothing.
+    if data.loss.isEmpty { data.loss = report?.loss ?? "" }
+    return data
   }
 
-  /// - Returns: false if that cannot be done, or if the target needs a check.
-  private func saveInOneRun(_ content: Content, as label: StoredBackup) async throws -> Bool {
-    guard let total = content.total else { return false }
+  /// - Returns: nil if that cannot be done.
+  private func saveInOneRun(_ content: Content, as label: StoredBackup) async throws
+    -> ResticReport?
+  {
+    guard let total = content.total else { return nil }
     let report: ResticReport
     do {
       report = try await write(
@@ -88,10 +92,10 @@ struct VerifiedBackup {
       where ![.unreachable, .timedOut, .damaged].contains(error.exitCode)
     {
       // The backup with a check repairs the cause, or reports it.
-      return false
+      return nil
     }
     try await verify(content, report)
-    return report.loss == nil
+    return report
   }
 
   private func verify(_ content: Content, _ report: ResticReport) async throws {
