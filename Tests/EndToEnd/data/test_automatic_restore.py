@@ -88,7 +88,7 @@ def type_the_advice(victim: Machine, witness: Machine) -> None:
 
     def has_command() -> bool:
         incidents = json.loads(witness.shell("muster incidents -o json"))["incidents"]
-        return any(incident["fix"] == command for incident in incidents)
+        return any(incident["fix"].endswith(f"is off: {command}") for incident in incidents)
 
     wait_until("that command in the incident", has_command, pause=1)
     witness.shell(command)
