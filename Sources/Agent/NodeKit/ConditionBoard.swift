@@ -18,7 +18,8 @@ package final class ConditionBoard: Sendable {
     var shown: [ConditionID: [Condition]] = [:]
     var awaited: [ConditionID: Condition] = [:]
     var reports: [NodeID: (alerts: [Alert], at: Instant)] = [:]
-    var stops: [NodeID: (name: String, at: Instant)] = [:]
+    /// By name, so that a machine that takes the place of a node withdraws its stop.
+    var stops: [String: Instant] = [:]
   }
 
   package let clock: any ServiceClock
@@ -64,8 +65,8 @@ package final class ConditionBoard: Sendable {
   }
 
   /// Notes that another node stops in order, or runs again.
-  package func note(stops: Bool, from node: NodeID, named name: String) {
-    state.withLock { $0.stops[node] = stops ? (name, clock.now) : nil }
+  package func note(stops: Bool, from name: String) {
+    state.withLock { $0.stops[name] = stops ? clock.now : nil }
   }
 
   /// Forgets the other nodes, when this one changes its cluster or its role.
@@ -126,11 +127,11 @@ package final class ConditionBoard: Sendable {
 
   /// The nodes that have announced a stop, of their agents or of Kubernetes. These are no failures.
   package var absences: [Alert] {
-    let stops = state.value.stops.values.filter { clock.now < $0.at + Trouble.absenceLimit }
+    let stops = state.value.stops.filter { clock.now < $0.value + Trouble.absenceLimit }
     let resting = alerts.compactMap { alert in
       alert.subject.flatMap { alert.saysStopped($0) ? $0 : nil }
     }
-    return Set(stops.map(\.name) + resting).sorted().map {
+    return Set(stops.keys + resting).sorted().map {
       Alert(ConditionID(kind: Trouble.away), of: $0, text: "\($0) was stopped in order", fix: "")
     }
   }

@@ -85,6 +85,7 @@ struct TroubleTests {
     #expect(try isPlanned(stalled(harness)))
     harness.now = deadline + .seconds(5)
     #expect(try !isPlanned(stalled(harness)))
+    #expect(try work != "stop" || !isPlanned(trouble(Trouble.away, of: 3)))
   }
 
   @Test("A thousand subjects become ten troubles and a summary, and many conditions one more")

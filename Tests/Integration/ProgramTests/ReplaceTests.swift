@@ -80,10 +80,10 @@ extension ProgramInTrouble {
         }
         #expect(try await n1.events().last { $0.type == "endpoint.refreshed" }?.actor == "w1")
         // The worker reports its address only once.
-        let count = try await n1.events().count
+        let count = try await n1.events().count { $0.type == "endpoint.refreshed" }
         #expect(try await w1.stop() == 0)
         try await w1.start()
-        #expect(try await n1.events().count == count)
+        #expect(try await n1.events().count { $0.type == "endpoint.refreshed" } == count)
       }
     }
   }

@@ -54,7 +54,7 @@ extension Routes {
         agent.board.note(stated, from: id)
       },
       perform(API.stops) { call in
-        try await agent.board.note(stops: call.body, from: call.member.id, named: call.member.name)
+        try await agent.board.note(stops: call.body, from: call.member.name)
       },
       perform(API.withdraw) { await agent.acting.setAPIServer(isWithdrawn: $0.query.flag(.on)) },
       answer(API.withdrawPods) { call in

@@ -42,7 +42,7 @@ extension Cluster {
     guard trouble.followsFromAbsence, let id = trouble.node else { return false }
     let since = troubles[trouble.key]?.trouble.since ?? trouble.since
     switch trouble.key.condition {
-    case Trouble.away: return true
+    case Trouble.away: return (now - since).magnitude < Trouble.absenceLimit
     case Trouble.server, Trouble.worker: return excusesAbsence(of: id, since: since, at: now)
     default:
       let isNew = node(id).map { (now - $0.joined).magnitude < Trouble.startTime } == true
