@@ -15,6 +15,7 @@ struct Arguments {
   var shape: String?
   var plant: PlantedBug?
   var datastoreBug: DatastoreBug?
+  var volumeBug: VolumeWorld.Bug?
   var hasObjects = false
   var playsFailover = false
   var playsVolumes = false
@@ -64,8 +65,10 @@ struct Arguments {
       let name = value()
       plant = PlantedBug(rawValue: name)
       datastoreBug = DatastoreBug(rawValue: name)
-      if plant == nil, datastoreBug == nil {
-        let names = PlantedBug.allCases.map(\.rawValue) + DatastoreBug.allCases.map(\.rawValue)
+      volumeBug = VolumeWorld.Bug(rawValue: name)
+      if plant == nil, datastoreBug == nil, volumeBug == nil {
+        var names = PlantedBug.allCases.map(\.rawValue) + DatastoreBug.allCases.map(\.rawValue)
+        names += VolumeWorld.Bug.allCases.map { "\($0.rawValue) (with --volumes)" }
         usage("--plant needs one of \(names.joined(separator: ", "))")
       }
     default: usage("unknown argument \(word)")

@@ -62,8 +62,11 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
     continue
   }
   if arguments.playsVolumes {
-    let violations = [false, true].compactMap { hasDeaths -> String? in
-      let world = VolumeWorld(seed: seed, duration: arguments.duration, hasDeaths: hasDeaths)
+    let bug = arguments.volumeBug
+    let violations = (bug.map { [$0.needsDeaths] } ?? [false, true]).compactMap {
+      hasDeaths -> String? in
+      let world = VolumeWorld(
+        seed: seed, duration: arguments.duration, hasDeaths: hasDeaths, bug: bug)
       volumeCounts.merge(world.counts.filter { !$0.key.hasPrefix("saved ") }, uniquingKeysWith: +)
       return world.violation.map { "seed \(seed)\(hasDeaths ? ", with deaths" : ""): \($0)" }
     }

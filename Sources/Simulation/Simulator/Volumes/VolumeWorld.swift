@@ -14,7 +14,7 @@ import VolumeRules
 /// One seed's run.
 package final class VolumeWorld {
   /// A mistake that the invariants have to find.
-  package enum Bug: CaseIterable, Sendable {
+  package enum Bug: String, CaseIterable, Sendable {
     case orderByClock, rehearsalCounts, claimsGoAlone, companionsAreIgnored, thinningIgnoresKind,
       noLastPass, optedOutHoldsBack, trialNamesNoRepository, clusterBackupIsTrusted
     // These need a world with deaths.
