@@ -44,7 +44,9 @@ package struct MessageQueue: Sendable {
 
   /// Returns what the log should keep of the deliveries.
   package func record(of channel: DeliveryRecord.Channel) -> DeliveryRecord {
-    DeliveryRecord(channel, through: through, open: told.values.map(\.concern.index).sorted())
+    // A lost quorum is recorded only afterwards, and perhaps when this server has forgotten it.
+    let open = told.isEmpty && isAlarmed ? [0] : told.values.map(\.concern.index).sorted()
+    return DeliveryRecord(channel, through: through, open: open)
   }
 
   /// Takes the present concerns, and the incidents that are open or have ended after `horizon`.

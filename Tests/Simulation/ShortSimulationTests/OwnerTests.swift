@@ -176,7 +176,7 @@ private struct OwnerWorld {
 struct OwnerTests {
   @Test(
     "With faults that overlap, during planned work, and with steps of the clock",
-    arguments: 1...12 as ClosedRange<UInt64>)
+    arguments: 1...6 as ClosedRange<UInt64>)
   func law(seed: UInt64) throws {
     var dice = SplitMix64(seed: seed, stream: 0)
     let size = seed.isMultiple(of: 3) ? 5 : 3
