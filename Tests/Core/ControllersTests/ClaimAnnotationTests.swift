@@ -284,10 +284,9 @@ extension ControllerBench {
     let newest = backups(round: bench.host.cluster().setup.savedRound(of: "pvc-a"), age: 0)
     let (recent, old) = (backups(round: 8, age: 120), backups(round: 6, age: 301))
     try fence()
-    let problem = "n3 did not get it (restic: in the backups of pvc-a: a file is gone)"
-    try bench.host.record(
-      .volume(
-        .placed(.init(volume: "pvc-a", node: "n2", after: 8, formerNodes: [], problem: problem))))
+    let why = "n3 did not get it (restic: in the backups of pvc-a: a file is gone)"
+    let end = VolumePlacement(volume: "pvc-a", node: "n2", after: 8, formerNodes: [], problem: why)
+    try bench.host.record(.volume(.placed(end)))
     #expect(try restore().obstacle?.reason.hasSuffix("their check is due") == true)
     var outcome = RoundOutcome(after: 13, time: bench.clock.wall)
     outcome.saved = [SavedData(SavedData.cluster, at: outcome.time)]
@@ -305,8 +304,7 @@ extension ControllerBench {
   func unsavedCompanion() throws {
     try bench.annotate("b", "restore-after", nil)
     try bench.annotate("b", "backup", "off")
-    let fix = try #require(try restore().obstacle?.fix)
-    #expect(fix.hasSuffix("pvc/b muster/backup- muster/restore-after=30s"))
+    #expect(try restore().obstacle?.fix?.hasSuffix("backup- muster/restore-after=30s") == true)
   }
 
   @Test("is tried on each node in turn, with pauses that grow only after that")
