@@ -48,11 +48,11 @@ extension Program {
       var inodes: [String: UInt64] = [:]
       let names = FileManager.default.enumerator(atPath: node.data)
       for case let name as String in names ?? .init() where !name.hasSuffix(".sock") {
+        // It has the last sign of life, and an agent that cannot write it goes on.
+        if name.hasPrefix("identity/contact.json") { continue }
         let attributes = try FileManager.default.attributesOfItem(atPath: node.data + "/" + name)
         inodes[name] = attributes[.systemFileNumber] as? UInt64
       }
-      // It has the time of the last stop, and an agent that cannot write it only warns.
-      inodes["identity/contact.json"] = nil
       return inodes
     }
 

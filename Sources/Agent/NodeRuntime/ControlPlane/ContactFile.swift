@@ -36,6 +36,8 @@ package struct ContactFile: Codable, Sendable {
         if directory.exists(path) { try directory.remove(path) }
         return
       }
+      // A data directory that was moved or deleted must not come back with only this file.
+      guard directory.exists(FileSystem.parent(of: path)) else { return }
       let file = ContactFile(
         time: contact.time.milliseconds, recordedUntil: contact.recordedUntil?.milliseconds,
         stopped: contact.wasStopped, stoppedLast: contact.wasStoppedLast,
