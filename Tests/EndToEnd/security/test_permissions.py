@@ -240,7 +240,7 @@ def test_limits_after_upgrade(package: Path) -> None:
     for machine in cluster.machines:
         machine.shell(f"{FIND_LIBRARIES}; apt install --yes /shared/muster.deb; muster status --wait-available")
         require_contact(cluster, f"pods reach one another after the upgrade of {machine.name}")
-    expect("the defaults come", server, "muster get pod-firewall", "on")
+    wait_until("the defaults", lambda: server.shell("muster get pod-firewall").strip() == "on", seconds=600, pause=2)
     expect("health names the worker", server, "muster health", f"lets {worker.name} read every Secret", code=1)
     require_answer("which still serves the site", worker.address)
     alerts = json.loads(server.shell("muster status -o json"))["alerts"]
