@@ -65,7 +65,9 @@ package struct BackupJobContext: Codable, Sendable {
       checkedDays[name] != Self.day(of: time) || setup.savedRound(of: name) < ruleIndex
         || setup.lastRound?.unfinished[name]?.problem.isEmpty == false
     }
-    skipsCheck = !isThinningDue && names.allSatisfy { Self.hasRecentCheck($0, in: setup, at: now) }
+    skipsCheck =
+      !isThinningDue && !names.isEmpty
+      && names.allSatisfy { Self.hasRecentCheck($0, in: setup, at: now) }
   }
 
   /// Each round for all checks the target, and so does the first backup after a restore.
