@@ -201,7 +201,9 @@ package struct ResticRepository: Sendable {
     guard output.code != 0 else { return }
     let shown = escapedForDisplay(target.description)
     if output.ending == .timedOut {
-      let retry = output.errorLines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
+      // restic also prints that it was ended.
+      let lines = output.errorLines.filter { $0.firstRange(of: "signal terminated") == nil }
+      let retry = lines.first { !$0.hasPrefix("{") }?.split(separator: ": ").last
       let reason = retry.map { " (\(escapedForDisplay(String($0), upTo: 200)))" } ?? ""
       let hint = reason.firstRange(of: "does not exist") == nil ? "" : ". Create the bucket first"
       throw Failure("\(shown) gives no useful answer in time\(reason)\(hint)", .unreachable)
