@@ -89,10 +89,23 @@ class API:
         self.context.load_cert_chain(folder / "client.pem")
 
     def call(self, method: str, path: str, body: object = None) -> Any:
+        """Waits for an API server that restarts. Every call may be repeated."""
+        end = time.monotonic() + PATIENCE
+        while True:
+            try:
+                return self.attempt(method, path, body)
+            except (OSError, http.client.HTTPException):
+                if time.monotonic() > end:
+                    raise
+                time.sleep(2)
+
+    def attempt(self, method: str, path: str, body: object) -> Any:
         with contextlib.closing(http.client.HTTPSConnection(self.address, context=self.context, timeout=60)) as link:
             link.request(method, path, json.dumps(body) if body else None, {"Content-Type": "application/json"})
             response = link.getresponse()
             answer = json.load(response)
+        if response.status >= 500:
+            raise http.client.HTTPException(answer["message"])
         if response.status >= 300 and response.status != http.HTTPStatus.CONFLICT:
             sys.exit(f"{method} {path}: {answer['message']}")
         return answer

@@ -11,6 +11,7 @@ from support.site_bench import (
     API,
     INGRESSES,
     MOST_SITES,
+    PATIENCE,
     PLAIN_API,
     PLAIN_PORTS,
     PORTS,
@@ -31,8 +32,6 @@ COLLECTIONS = {
     "HTTPRoute": GATEWAY_API + "/httproutes",
 }
 SEEDS_AT_ONCE = 10
-# Seconds. It ends only a failing run.
-SETTLING = 30
 PLAIN_FLAGS = f"""
 entrypoints.web.address=127.0.0.1:{PLAIN_PORTS[0]} entrypoints.web.asdefault=true
 entrypoints.websecure.address=127.0.0.1:{PLAIN_PORTS[1]} entrypoints.websecure.asdefault=true
@@ -113,11 +112,11 @@ def try_seeds(api: API, seeds: list[int], address: str, seen: Counter[str]) -> l
     """Returns the seeds whose violations last. muster closes some paths only on Traefik's word."""
     sites = {seed: generate(seed) for seed in seeds}
     install(api, f"mark{seeds[0]}", [site for each in sites.values() for site in each], address)
-    end = time.monotonic() + SETTLING
+    end = time.monotonic() + PATIENCE
     failed = []
     for seed in seeds:
         while (found := violations(seed, sites, address, counts := Counter[str]())) and time.monotonic() < end:
-            time.sleep(2)
+            time.sleep(5)
         seen += counts
         if found:
             failed.append(seed)
