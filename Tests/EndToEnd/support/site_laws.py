@@ -65,7 +65,9 @@ class Laws:
         canaries = [site for site in sites if site.is_canary and any(site.rules == each.rules for each in own)]
         self.sites = {site.number: site for site in own + canaries}
         # As in ingress-nginx, one such Ingress turns all prefixes of its host into patterns.
-        self.pattern_hosts = {rule.host for site, rule in self.rules if NGINX + "use-regex" in site.annotations}
+        self.pattern_hosts = {
+            rule.host for site in sites if NGINX + "use-regex" in site.annotations for rule in site.rules
+        }
 
     def claim(self, site: Site, rule: Rule, path: str) -> Claim | None:
         is_pattern = ROUTER + "pathmatcher" in site.annotations
