@@ -143,6 +143,10 @@ struct SettingOptions: ParsableArguments {
     } catch  where [.usage, .refused].contains(error.exitStatus) {
       await discard(new, agent)
       throw GivenSetting.locating(error, among: given)
+    } catch  where error.exitStatus == .failed {
+      // Such as a bucket that refuses the credentials. After a timeout, the change may yet begin.
+      await discard(new, agent)
+      throw error
     }
     if let earlier { try await BackupSettings.takeFirstBackup(since: earlier, agent) }
   }
