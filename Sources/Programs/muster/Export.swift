@@ -37,7 +37,9 @@ struct Export: AsyncParsableCommand {
     let header: ExportHeader
     do {
       let history = reader.history
-      let redaction = redact ? Redaction() : try Redaction(ofSecretsIn: history, at: .now)
+      let last = indexes.upperBound
+      let redaction =
+        redact ? Redaction() : try Redaction(ofSecretsIn: history, through: last, at: .now)
       header = try history.export(indexes, redaction: redaction) { try file.write($0) }
     } catch {
       throw reader.explained(error)

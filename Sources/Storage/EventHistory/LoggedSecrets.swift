@@ -17,9 +17,10 @@ struct LoggedSecrets: Sendable {
 
   var isEmpty: Bool { values.isEmpty && invitations.isEmpty }
 
-  /// Reads all events. One that cannot be decoded is of a later release, and is passed over.
-  init(in history: EventHistory, at now: Timestamp) throws {
-    try history.source.forEach(from: history.first, through: history.head) { entry in
+  /// Reads the events up to `last`, since later ones may be damaged. One that cannot be decoded is
+  /// of a later release, and is passed over.
+  init(in history: EventHistory, through last: UInt64, at now: Timestamp) throws {
+    try history.source.forEach(from: history.first, through: last) { entry in
       guard let event = try? EventHistory.event(entry).envelope.event else { return true }
       values.formUnion(event.settings.filter(\.mayBeSecret).compactMap(\.value))
       if case .tokenIssued(let token) = event, token.expires.map({ $0 > now }) ?? true {

@@ -24,9 +24,12 @@ package struct Redaction: Sendable {
   package init() {}
 
   /// Replaces only secrets. Returns nil if the history has none, so that it keeps its hashes.
-  package init?(ofSecretsIn history: EventHistory, at now: Timestamp) throws {
+  /// - Parameter last: the last index that is exported; nil for all.
+  package init?(ofSecretsIn history: EventHistory, through last: UInt64? = nil, at now: Timestamp)
+    throws
+  {
     guard history.source.redaction == nil, history.first <= history.head else { return nil }
-    let found = try LoggedSecrets(in: history, at: now)
+    let found = try LoggedSecrets(in: history, through: last ?? history.head, at: now)
     if found.isEmpty { return nil }
     secrets = found
   }

@@ -164,8 +164,8 @@ import Testing
     #expect(error?.description.contains("an export without --range") == true)
     #expect(throws: HistoryQueryError.self) { try part.event(at: 9) }
     // An archive of it has no state either, but everything that is known.
-    let bundle = try SupportBundle(
-      part, log: nil, isRedacted: false, made: Timestamp(milliseconds: 0), version: "0")
+    let later = try HistoryBuilder.sample().now + .seconds(30 * 86_400)
+    let bundle = try SupportBundle(part, log: nil, isRedacted: false, made: later, version: "0")
     #expect(bundle.problem == nil)
     #expect(bundle.manifest.contains("\nleft out: every view of the state"), "\(bundle.manifest)")
     #expect(bundle.manifest.contains("  history.muster  \(bytes.count) bytes"))
