@@ -51,7 +51,7 @@ private struct RolloutBench {
           ($0.id, ObservedHealth.NodeObservation(ready: !down.value.contains($0.name)))
         }
         let health = ObservedHealth(
-          observer: NodeID(1), observation: Observation(fit: [NodeID(1)]),
+          observer: NodeID(1), observation: Observation(fit: Set(cluster.nodes.map(\.id))),
           observations: Dictionary(uniqueKeysWithValues: seen))
         return (cluster, health)
       },
