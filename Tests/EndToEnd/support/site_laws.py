@@ -2,7 +2,8 @@
 
 1. A request that the specification gives to a protected path reaches no application without that protection.
 2. A request that plain Traefik gives to an IngressRoute or an HTTPRoute stays there, unless the first law takes it.
-3. Any other request that plain Traefik serves is served by the same site, or by the one that the specification names.
+3. Any other request that plain Traefik serves is served by the same site, by the one that the specification names,
+   or by an IngressRoute that stands before that one.
 4. Plain HTTP is redirected exactly for the paths of an Ingress that asks for it.
 
 The specification orders only the rules of Ingresses. So plain Traefik decides between an Ingress and another kind,
@@ -123,14 +124,18 @@ class Laws:
         if served and served.kind == "IngressRoute":
             # The specification gives a prefix nothing beyond its segments, and it knows no header for canaries.
             is_overreach = any(claim.is_overreach for claim in ingresses if self.answers_for(plain, [claim]))
-            is_next = is_overreach and not self.answers_for(plain, owners)
+            # It does not order the open path that it names and an IngressRoute. Plain Traefik does.
+            is_above = bool(owners) and served in self.winners(request, [served, *(each.site for each in owners)])
+            is_next = (is_overreach or is_above) and not self.answers_for(plain, owners)
             if is_next or served in self.winners(replace(request, wants_canary=False)):
                 return None
         return self.harm(plain, answer, ingresses, owners)
 
-    def winners(self, request: Request) -> list[Site]:
+    def winners(self, request: Request, among: list[Site] | None = None) -> list[Site]:
         """Returns the sites whose routes have the highest priority in plain Traefik."""
         routers = [router for router in self.routers if router.takes(request)]
+        if among:
+            routers = [router for router in routers if router.site in [site.number for site in among]]
         top = max((router.priority for router in routers), default=0)
         return [self.sites[each.site] for each in routers if each.priority == top and each.site in self.sites]
 
