@@ -37,8 +37,9 @@ struct ComponentUnit {
     _ = try? await LocalMachine.run(["systemctl", "stop", name])
     let unit = hasLastingChildren ? name + "-" + hex(Random.bytes(4)) : name
     let properties = [
-      // At a shutdown, the components stop while the datastore still serves.
-      "After=muster.service", "Type=exec", "SyslogIdentifier=\(identifier)",
+      // At a shutdown, the components stop after the pods, and while the datastore still serves.
+      "Before=\(ShutdownUnit.name)", "After=muster.service",
+      "Type=exec", "SyslogIdentifier=\(identifier)",
       "TimeoutStopSec=10", "LimitNOFILE=524288", "TasksMax=infinity", "OOMScoreAdjust=-900",
     ]
     var words = [

@@ -1,5 +1,4 @@
 import FoundationEssentials
-import Membership
 import NodeFiles
 import PlainText
 import Platform
@@ -7,7 +6,9 @@ import Platform
 /// The transient unit of systemd that ends the pods when the machine shuts down. It stops before
 /// the components and the agent do.
 package enum ShutdownUnit {
-  private static let name = "muster-pods"
+  /// The components' units name it. It must not name them: systemd keeps a unit that another one
+  /// names, and then refuses a new one of that name.
+  static let name = "muster-pods.service"
 
   /// Whether the machine shuts down. An operator may stop the unit at any other time.
   package static var isDue: Bool {
@@ -16,18 +17,15 @@ package enum ShutdownUnit {
     }
   }
 
-  /// Starts the unit, unless it is active.
+  /// Starts the unit, and creates it if systemd has none.
   static func start(for directory: DataDirectory) async throws {
-    guard try await LocalMachine.attempt(["systemctl", "is-active", name]).code != 0 else { return }
+    guard try await LocalMachine.attempt(["systemctl", "start", name]).code != 0 else { return }
     // After an upgrade, that path has the new program.
     let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
       .replacing(" (deleted)", with: "")
     let place = escaping(quoted(directory.path), ["$": "$$"])
-    let needed =
-      ["muster.service", "dbus.service", "remote-fs.target"]
-      + Component.allCases.map { "muster-\($0.rawValue).service" }
     let properties = [
-      "After=\(needed.joined(separator: " "))", "TimeoutStopSec=600",
+      "After=muster.service dbus.service remote-fs.target", "TimeoutStopSec=600",
       "ExecStop=\(quoted(program)) stop --for-shutdown --data-dir \(place)",
     ]
     let words = [
