@@ -3,6 +3,7 @@ import Basics
 import Components
 import Lifecycle
 package import Membership
+import NodeChanges
 import NodeFiles
 import NodeKit
 import NodeOptions
@@ -68,6 +69,10 @@ package struct TakeoverOperation: NodeOperation {
   /// Stores a key of backups that a member is going to delete.
   package func keep(backupKey: [UInt8], of member: String) throws {
     _ = try agent.controlPlane("keep a key of backups")
+    // It has handed its keys on already, and deletes all that it has at the end.
+    guard agent.changes.current != .leave else {
+      throw Failure("\(settings.name) is leaving the cluster", .timedOut)
+    }
     try BackupKeyFiles(directory).keep(backupKey, of: member)
   }
 
