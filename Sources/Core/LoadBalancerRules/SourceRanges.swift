@@ -14,9 +14,16 @@ extension Service {
     sourceRanges.isEmpty || sourceRanges.contains { $0.contains(":") == isIPv6 }
   }
 
-  /// Takes the NodePorts from those Services that have ranges.
+  /// Whether the ranges keep some client out. Charts often write `0.0.0.0/0`, which does not.
+  private var excludesClients: Bool {
+    let open = sourceRanges.filter { $0.hasSuffix("/0") }.map { $0.contains(":") ? "IPv6" : "IPv4" }
+    let families = spec.ipFamilies.isEmpty ? ["IPv4"] : spec.ipFamilies
+    return !sourceRanges.isEmpty && !families.allSatisfy(open.contains)
+  }
+
+  /// Takes the NodePorts from those Services whose ranges keep clients out.
   static func closeNodePorts(of services: [Service], _ pass: inout ControllerPass) {
-    let restricted = services.filter { !$0.sourceRanges.isEmpty }
+    let restricted = services.filter(\.excludesClients)
     // An update replaces the list of ports, so it needs all their fields.
     let query = ObjectQuery<Manifest<Kinds.Service>>(fields: ["spec.type": "LoadBalancer"])
     guard !restricted.isEmpty, let manifests = pass.list(query) else { return }
