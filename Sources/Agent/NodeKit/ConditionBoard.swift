@@ -88,6 +88,9 @@ package final class ConditionBoard: Sendable {
     return Set(others.keys).union(ownAlerts.contains { $0.isOne(of: id) } ? [ownID] : [])
   }
 
+  /// The names of the nodes whose agents have stopped in order, however long ago.
+  package var stoppedAgents: Set<String> { Set(state.value.stops.keys) }
+
   private var own: [Condition] {
     let state = state.value
     let overdue = state.awaited.filter { $0.value.failure(at: clock.now) != nil }.mapValues {

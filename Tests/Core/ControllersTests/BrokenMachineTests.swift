@@ -13,7 +13,9 @@ import Testing
 
 @Suite("A machine whose disk is dead, and whose kernel answers") struct BrokenMachineTests {
   /// What the leader knows of n2.
-  enum Evidence: CaseIterable { case none, deadDisk, agentGone, unready, agentGoneAndUnready }
+  enum Evidence: CaseIterable {
+    case none, deadDisk, agentGone, unready, agentGoneAndUnready, stopped
+  }
 
   private static let down = "record that n2 is down"
   private static let back = "record that n2 is back"
@@ -33,9 +35,9 @@ import Testing
 
   /// Returns what a leader plans at first, and a minute later.
   private func actions(given evidence: Evidence) throws -> [String] {
-    let hasAgent = ![.agentGone, .agentGoneAndUnready].contains(evidence)
+    let hasAgent = ![.agentGone, .agentGoneAndUnready, .stopped].contains(evidence)
     try bench.api.edit(Node.self, "n2") {
-      let isReady = ![.unready, .agentGoneAndUnready].contains(evidence)
+      let isReady = ![.unready, .agentGoneAndUnready, .stopped].contains(evidence)
       $0.status.conditions.setReady(isReady ? "True" : "Unknown", reason: "", at: "")
     }
     var objects = try bench.objects()
@@ -49,6 +51,7 @@ import Testing
       signs.hear(n2, at: hasAgent ? now : .zero)
       signs.note(n2, at: now)
       signs.deadDisks = evidence == .deadDisk ? [n2] : []
+      signs.stoppedAgents = evidence == .stopped ? ["n2"] : []
       let situation = Situation(
         cluster: bench.host.cluster(), objects: objects, isLeading: true, signs: signs, now: now,
         wallTime: bench.clock.wall + .seconds(seconds))

@@ -5,7 +5,7 @@ import Platform
 import Projections
 import Replication
 
-/// Tells the controllers which nodes report a dead disk.
+/// Tells the controllers which nodes report a dead disk, and whose agents were only stopped.
 struct DeadDiskWatch: NodeService {
   let node: NodeID
   let board: ConditionBoard
@@ -14,6 +14,8 @@ struct DeadDiskWatch: NodeService {
 
   func run() async {
     while await clock.tick(every: .seconds(1)) {
+      let stopped = board.stoppedAgents
+      memory.signs.withLock { $0.stoppedAgents = stopped }
       let nodes = board.nodes(reporting: .deadDisk, ownID: node)
       let earlier = memory.signs.withLock { exchange(&$0.deadDisks, with: nodes) }
       if nodes != earlier { memory.newlyMissing.raise() }

@@ -13,6 +13,8 @@ extension ControllerPass {
   /// Returns whether no application can use a machine's volumes, whatever signs of life it gives.
   mutating func isBroken(_ member: Member) -> Bool {
     if situation.signs.deadDisks.contains(member.id) { return true }
+    // An agent that was stopped has not died with its disk.
+    if situation.signs.stoppedAgents.contains(member.name) { return false }
     return situation.signs.missesAgent(member.id, at: now)
       && listIfKnown(Node.all)?[member.name]?.isReady == false && !restores(on: member).isEmpty
   }

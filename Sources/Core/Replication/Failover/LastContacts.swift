@@ -19,6 +19,8 @@ package struct LastContacts: Sendable {
   package var missing: MissingNodes = .init()
   /// The machines whose agents can read none of their volumes.
   package var deadDisks: Set<NodeID> = []
+  /// The names of the machines whose agents have stopped in order.
+  package var stoppedAgents: Set<String> = []
 
   package init(at now: Instant) { began = now }
 
