@@ -43,7 +43,11 @@ extension ControllerPass {
   /// Returns whether a machine that may still vote can be switched off.
   func keepsQuorum(without member: Member) -> Bool {
     let voters = cluster.voters
-    let others = voters.count { $0 != member.id && situation.signs.hearsAgent($0, at: now) }
+    // A voter with a dead disk may be the next one that is switched off.
+    let others = voters.count {
+      $0 != member.id && situation.signs.hearsAgent($0, at: now)
+        && !situation.signs.deadDisks.contains($0)
+    }
     return !voters.contains(member.id) || 2 * others > voters.count
   }
 
