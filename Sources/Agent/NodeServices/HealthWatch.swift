@@ -10,15 +10,22 @@ import Synchronization
 
 /// Asks what `muster health` asks while this node leads, so that the log records what fails there.
 final class HealthWatch: NodeService {
-  private let agent: RunningNode
   private let node: ControlPlane
+  private let directory: DataDirectory
+  private let board: ConditionBoard
   private let clock: any ServiceClock
+  private let logger: Logger
   private let failures = Mutex(HealthFailures())
 
-  init(_ agent: RunningNode, _ node: ControlPlane, clock: any ServiceClock) {
-    self.agent = agent
+  init(
+    _ node: ControlPlane, directory: DataDirectory, board: ConditionBoard, clock: any ServiceClock,
+    logger: Logger
+  ) {
     self.node = node
+    self.directory = directory
+    self.board = board
     self.clock = clock
+    self.logger = logger
   }
 
   /// What the log should record.
@@ -31,12 +38,12 @@ final class HealthWatch: NodeService {
         continue
       }
       do {
-        let answer = try await LocalClient(agent.directory).call(API.health, timeout: .seconds(20))
+        let answer = try await LocalClient(directory).call(API.health, timeout: .seconds(20))
         let (cluster, observed) = await node.observed()
-        let known = agent.board.alerts
+        let known = board.alerts
         failures.withLock { $0.take(answer.health, cluster, observed.observation, alerts: known) }
       } catch {
-        agent.logger.debug("the cluster's health is not known: \(error)")
+        logger.debug("the cluster's health is not known: \(error)")
       }
     }
   }

@@ -108,7 +108,8 @@ package struct Services: Sendable {
     let predecessor = (try? Succession.load(agent.directory)).flatMap {
       $0.proof.cluster == file.cluster ? $0 : nil
     }
-    let healthWatch = HealthWatch(agent, node, clock: clock)
+    let healthWatch = HealthWatch(
+      node, directory: agent.directory, board: agent.board, clock: clock, logger: agent.logger)
     return [
       MembershipCheck(
         cluster: file.cluster, contact: { (state.timeWithoutLeader, state.hasFlappingLinks) },

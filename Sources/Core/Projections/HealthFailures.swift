@@ -1,7 +1,7 @@
 package import Membership
 
-/// What fails `muster health` and has no other trouble in the log. With these, the log has a trouble
-/// whenever `health` keeps failing.
+/// What fails `muster health` and has no other trouble in the log. With these, the log has a
+/// trouble whenever `health` keeps failing.
 package struct HealthFailures: Sendable {
   /// The time between two looks.
   package static let interval: Duration = .seconds(30)

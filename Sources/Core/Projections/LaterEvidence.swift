@@ -10,7 +10,8 @@ package struct LaterEvidence: Sendable {
   package struct Gap: Hashable, Sendable {
     package var from: Timestamp
     package var to: Timestamp
-    /// The election, recovery, import or note that ends it; nil if the history has no such event yet.
+    /// The election, recovery, import or note that ends it; nil if the history has no such event
+    /// yet.
     package var index: UInt64?
     /// Whether a node has noted that it had no leader from then on. If not, the cluster may have
     /// been well for most of that time.

@@ -1,6 +1,6 @@
-// Notes the times in which nothing could be recorded, since a silent log is no evidence that all was
-// well. After an election, each node that is back notes its own absence. Without one, the leader
-// notes that it stood still, or that the clock was stepped.
+// Notes the times in which nothing could be recorded, since a silent log is no evidence that all
+// was well. After an election, each node that is back notes its own absence. Without one, the
+// leader notes that it stood still, or that the clock was stepped.
 
 import Basics
 import Membership

@@ -42,7 +42,8 @@ package struct DatastoreSurvey: Sendable {
       leader: leader, problems: shared + nodes + outvoted + slowDisks, hasMajority: !isStopped)
   }
 
-  /// What the log should record: why the datastore takes no writes, soon will not, or lacks a server.
+  /// What the log should record: why the datastore takes no writes, soon will not, or lacks a
+  /// server.
   package var troubles: [Alert] {
     let condition = condition
     let faults = condition.problems.filter {

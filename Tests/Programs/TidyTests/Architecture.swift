@@ -123,6 +123,8 @@ enum Architecture {
       "files need system calls, which take pointers",
     "Sources/Network/Transport/Links/SideConnection.swift": "asks NIO for a channel's socket",
     "Sources/Agent/AgentServer/HTTP/DroppableConnections.swift": "extends the life of NIO's writer",
+    "Sources/Kubernetes/Volumes/VolumeDirectories+Reading.swift":
+      "a read that passes the cache needs an aligned buffer",
     "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
     "Sources/Network/Certificates/KubernetesCA+Derived.swift":
       "a key's bytes are only lent through a pointer",

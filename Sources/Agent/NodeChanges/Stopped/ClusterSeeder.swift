@@ -174,8 +174,8 @@ package struct ClusterSeeder {
     guard !answering.isEmpty else { return }
     let names = joinedList(answering, "and")
     let fact =
-      "\(names) of cluster \(history.source.cluster) still \(answering.count == 1 ? "runs" : "run"): "
-      + "two clusters would go on from one history"
+      "\(names) of cluster \(history.source.cluster) still "
+      + "\(answering.count == 1 ? "runs" : "run"): two clusters would go on from one history"
     guard isForced else {
       throw Failure(
         "\(fact). Nothing was changed; stop muster on \(names), or add --force", .dangerous)

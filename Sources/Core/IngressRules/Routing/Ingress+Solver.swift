@@ -1,9 +1,9 @@
 import KubernetesObjects
 import PlainText
 
-/// cert-manager proves a name with an Ingress of its own, its solver. That has no TLS options, so it
-/// would cost its host the client certificates. Traefik's standard provider therefore skips every
-/// solver, and serves muster's copy.
+/// cert-manager proves a name with an Ingress of its own, its solver. That has no TLS options, so
+/// it would cost its host the client certificates. Traefik's standard provider therefore skips
+/// every solver, and serves muster's copy.
 extension Ingress {
   static let solverLabel = "acme.cert-manager.io/http01-solver"
 

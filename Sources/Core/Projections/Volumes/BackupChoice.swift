@@ -33,8 +33,8 @@ package enum BackupChoice {
     return left.compactMapValues(\.first)
   }
 
-  /// Returns the newest whole backup of the same volume that was taken in a pause, or has a dump, if
-  /// a chosen one has neither. Only the owner knows which of the two is worth more.
+  /// Returns the newest whole backup of the same volume that was taken in a pause, or has a dump,
+  /// if a chosen one has neither. Only the owner knows which of the two is worth more.
   /// - Parameter all: the backups of one claim, the newest first.
   package static func rival(of chosen: StoredBackup, among all: [StoredBackup]) -> StoredBackup? {
     guard chosen.kind == .live else { return nil }

@@ -11,8 +11,8 @@ struct StrandedPods {
   private static let patience = Duration.seconds(30)
   /// The most alerts, so that one application does not fill a report.
   private static let limit = 5
-  /// What the scheduler says of a node that fits the pod but lacks its volume, since Kubernetes 1.33
-  /// and before it.
+  /// What the scheduler says of a node that fits the pod but lacks its volume, since Kubernetes
+  /// 1.33 and before it.
   private static let verdicts = ["PersistentVolume's node affinity", "volume node affinity"]
 
   /// When each was first seen so, by the pods' UIDs.

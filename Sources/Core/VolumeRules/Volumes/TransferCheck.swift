@@ -136,8 +136,8 @@ package struct TransferCheck: Sendable {
     throw first ?? Obstacle(description: "no other node runs pods. Add one: muster add-node")
   }
 
-  /// Returns the node for a restore whose command names none. Only a pod says where its volume is of
-  /// use. Without one, that is the former node or the only one, if it takes any pod.
+  /// Returns the node for a restore whose command names none. Only a pod says where its volume is
+  /// of use. Without one, that is the former node or the only one, if it takes any pod.
   package func target(formerlyOn former: String?, isForced: Bool) throws(Obstacle) -> Member {
     let used = Set(pods.flatMap(\.claims))
     guard let unused = volumes.first(where: { !used.contains($0.claim) }) else {

@@ -9,10 +9,11 @@
 // 5. `arrived`: `volume.placed` ends each transfer, and its label goes to the node that it names.
 // 6. The old directories go to the trash.
 //
-// An automatic restore gives up later writes, so it arrives only once a pod has started on its data.
-// After 4, a step from `installing` to `installing` offers that data: the labels go to the new node.
-// A second such step withdraws the offer, as when the old machine returns. Then the labels and the
-// pods go as in 3, and the group fails unless one of those pods has started meanwhile.
+// An automatic restore gives up later writes, so it arrives only once a pod has started on its
+// data. After 4, a step from `installing` to `installing` offers that data: the labels go to the
+// new node. A second such step withdraws the offer, as when the old machine returns. Then the
+// labels and the pods go as in 3, and the group fails unless one of those pods has started
+// meanwhile.
 
 import Basics
 import ControllerKit
