@@ -47,6 +47,17 @@ extension ControllerBench {
     }
     // The record of an order has a digest of a UID.
     all = all.filter { !$0.key.contains("/muster-acme-") }
+    // Two lists have entries of all namespaces, of which only the others' count.
+    let sites = "configmaps kube-system/muster-sites"
+    let served = all[sites]?["data"]["served"].text.split(separator: "\n") ?? []
+    all[sites] = "\(served.filter { $0.split(separator: " ")[1] != namespace })"
+    let admission = "validatingadmissionpolicies muster-ingress-guard"
+    all[admission] = all[admission].map { policy in
+      let variables = policy["spec"]["variables"].elements.map {
+        $0["expression"].text.replacing(/, '\d+\.odd\.example': '[^']*'/, with: "")
+      }
+      return policy["spec"].merged(with: ["variables": "\(variables)"])
+    }
     all["backups"] = "\(host.state.setup.volumes.saved.keys.sorted())"
     guard let part = group.controller(NetworkPolicyController.self)?.policy?.part(of: "n2") else {
       return all

@@ -145,7 +145,8 @@ def no_room(cluster: Cluster, server: Machine) -> None:
     free, size = map(int, node.shell("df --block-size 1 --output=avail,size /var/lib | tail -n 1").split())
     dump = "muster/backup-command=sqlite3 -cmd \".timeout 20000\" /data/bank.db \"vacuum into '\\''/data/dump.db'\\''\""
     # The disk's file takes no room for what is only reserved.
-    node.shell(f"fallocate --length {free - min(size * 5 // 100, 10 << 30) - min(size * 7 // 1000, 350 << 20)} /var/filler")
+    left = min(size * 5 // 100, 10 << 30) + min(size * 7 // 1000, 350 << 20)
+    node.shell(f"fallocate --length {free - left} /var/filler")
     try:
         said = cluster.type(server, "muster backup")
         assert "no room for a copy" in said, f"a backup without room gave: {said}"
