@@ -46,7 +46,9 @@ struct ConfirmationOptions: ParsableArguments {
     let preview: Preview
     do {
       let limit = Duration.seconds(mayPause || mustKnow ? 15 : 5)
-      preview = try await Self.preview(verb, target, force, agent, timeout: limit)
+      preview = try await Self.retrying(for: .seconds(mustKnow ? 10 : 0)) {
+        try await Self.preview(verb, target, force, agent, timeout: limit)
+      }
     } catch  where mustKnow && !Self.isForCommand(error, agent) {
       let way = verb == "leave" ? ". To leave without the others: muster leave --local" : ""
       throw Self.unknownEffects(Self.reason(for: error) + way)
@@ -76,6 +78,20 @@ struct ConfirmationOptions: ParsableArguments {
     Failure(
       "nothing was changed, since the effects are unknown: \(reason).\nnext: repeat "
         + "the command, or add \(flag) to accept any loss of data or pods", .timedOut)
+  }
+
+  /// Asks again while the agent says that it cannot tell yet, as after its start.
+  private static func retrying(for limit: Duration, _ ask: () async throws -> Preview) async throws
+    -> Preview
+  {
+    let clock = ContinuousClock()
+    let deadline = clock.now + limit
+    while true {
+      do { return try await ask() } catch let error as APIError {
+        guard error.exitStatus.mayPass, clock.now < deadline else { throw error }
+        try await clock.sleep(for: .milliseconds(250))
+      }
+    }
   }
 
   private static func reason(for error: any Error) -> String {
