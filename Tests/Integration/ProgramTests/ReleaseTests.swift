@@ -47,7 +47,10 @@ extension Program {
           let status = try await node.status()
           // A node with the programs of `muster init` was recorded with Kubernetes stopped.
           let text = try await node.succeed("status")
-          return status.highAvailability && status.nodes.count == Self.addresses.count
+          // Without its API servers, such a cluster has only its three votes.
+          return status.highAvailability != text.contains("Kubernetes was stopped on n1")
+            && text.contains(/datastore master nodes: \S+ \S+ \S+\n/)
+            && status.nodes.count == Self.addresses.count
             && status.nodes.allSatisfy {
               $0.status.hasPrefix("Ready") || text.contains("Kubernetes was stopped on \($0.name)")
             }

@@ -75,7 +75,12 @@ extension ProgramInTrouble {
         let entered = try await nodes[2].run("maintenance", "enter", "n2", "--timeout", "2m")
         #expect(entered.code == 3 && entered.out.contains("do not switch off n2"), "\(entered)")
         try await eventually("n3 leads") { try await nodes[2].status().leader == "n3" }
-        try await nodes[2].succeed("recover", "--accept-loss", "--yes")
+        // A new leader appends events, and a recovery whose plan they outdate asks to be repeated.
+        try await eventually("n3 recovers") {
+          let outcome = try await nodes[2].run("recover", "--accept-loss", "--yes")
+          try #require(outcome.code == 0 || outcome.err.contains("changed meanwhile"), "\(outcome)")
+          return outcome.code == 0
+        }
         try await nodes[1].putObject("/after", "2")
         #expect(try await nodes[1].objects().objects.count == 2)
       }

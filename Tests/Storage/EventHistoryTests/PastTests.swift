@@ -53,7 +53,8 @@ struct PastTests {
     let election = story.cluster
     #expect(try answer(story, at: begin - .seconds(30)) == "unknown")
     #expect(try answer(story, at: begin + .seconds(30)) == "unknown")
-    let note = Trouble(.init(Trouble.noLeader, of: "n1"), cause: "n1 had no leader", since: begin)
+    let note = Trouble(
+      .init(Trouble.noLeader, of: "n1"), node: NodeID(1), cause: "n1 had no leader", since: begin)
     try story.request(.recordTrouble(.ended(note, at: election.lastTime)))
     #expect(try answer(story, at: begin - .seconds(30)) == "yes")
     #expect(try answer(story, at: begin + .seconds(30)) == "no")
