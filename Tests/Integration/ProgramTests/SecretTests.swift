@@ -49,13 +49,14 @@ extension Program {
     func refusedFiles() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
-        try await node.succeed("set", "notify.ping=http://127.0.0.1:9/accepted")
+        let receiver = try await Receiver(in: sandbox)
+        try await node.succeed("set", "notify.ping=\(receiver.url)/accepted")
         // A cluster without Kubernetes takes no such flag.
         let outcome = try await node.run(
-          "set", "notify.ping=http://127.0.0.1:9/was-refused", "kubelet.max-pods=20")
+          "set", "notify.ping=\(receiver.url)/was-refused", "kubelet.max-pods=20")
         try #require(outcome.code == 6, "\(outcome)")
         #expect(try await files(with: "/was-refused", on: node).isEmpty)
-        #expect(try await files(with: "9/accepted", on: node).count == 1)
+        #expect(try await files(with: "\(Receiver.secret)/accepted", on: node).count == 1)
       }
     }
 
