@@ -1,4 +1,4 @@
-"""Plays the page "First application" on three bare machines, as it is written.
+"""Plays the page "First application" on three bare machines, as it is written, but with the lab's Kubernetes.
 
 Each command must succeed, and print what the page shows. While a machine is off, its pod must be replaced and
 the page served. Then follow a backup, a restore, a move, an undo, a forbidden connection, a certificate's renewal,

@@ -9,12 +9,15 @@ from machines import ROOT, LabError, Machine, wait_until
 from support.page import INVITATION, Command, Copy, File, Step, steps
 
 Finder = Callable[[str], Machine]
+# The lab lacks the default release of Kubernetes, and muster takes no other from the projects' servers unasked.
+LAB_INIT = "muster init --version 1.34"
 
 
 def type_command(command: Command, invitation: str = "", find: Finder = Machine) -> str:
     """Returns the output. `invitation` takes the place of the page's example."""
     login = bare.DESK_LOGIN if command.machine == "desk" else "cd"
-    script = f"{login}\nexec 2>&1\n" + INVITATION.sub(invitation, command.text)
+    text = LAB_INIT if command.text == "muster init" else command.text
+    script = f"{login}\nexec 2>&1\n" + INVITATION.sub(invitation, text)
 
     def attempt() -> list[str]:
         output = find(command.machine).shell('eval "$(cat)"', stdin=script)
@@ -22,7 +25,7 @@ def type_command(command: Command, invitation: str = "", find: Finder = Machine)
             raise LabError(f"{output}This output lacks the page's line: {line}")
         return [output]
 
-    print(f"{time.strftime('%T')} {command.machine}$ {command.text}", flush=True)
+    print(f"{time.strftime('%T')} {command.machine}$ {text}", flush=True)
     (output,) = wait_until("the page's output", attempt, pause=2) if command.may_repeat else attempt()
     print(INVITATION.sub("...", output), end="", flush=True)
     return output
