@@ -153,7 +153,7 @@ extension NodeChange {
         .remove(directory.kubeconfig), .remove(directory.provider),
         .removeCA, .removeTree(directory.received),
       ]
-      // The server that took the keys for an earlier attempt may be lost by now.
+      // A node that keeps the CA keeps the keys too: the server that has their copy may be lost.
       if intent.dropsBackupKeys == true, intent.keepsCA != true { steps += [.removeBackupKeys] }
       steps += [
         .removeIdentity(directory.newIdentity), .formCluster(identity: directory.newIdentity),

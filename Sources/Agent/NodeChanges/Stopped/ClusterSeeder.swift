@@ -159,6 +159,7 @@ package struct ClusterSeeder {
       written = try writeNewFiles(file, of: reader, ca, reason: reason, report: report)
     }
     try await ChangeRunner(file).run(change, settings)
+    // The plan of a restore has the step that calls the closure, and the run throws if it fails.
     guard let written else { preconditionFailure("a restore fills its files") }
     return written
   }
