@@ -11,7 +11,6 @@ import Projections
 /// Tells the owner about trouble through one channel. Every server knows which message is due. The
 /// leader has the first turn to send it, and the others follow until one has recorded a delivery.
 struct IncidentNotifier: Keeper {
-  private static let interval = Duration.seconds(5)
   /// The time between two reminders, and for which a receiver may fail: its restart takes less.
   private static let minute = Duration.seconds(60)
 
@@ -62,8 +61,10 @@ struct IncidentNotifier: Keeper {
       pass.again(after: MessageQueue.delay)
       return pass.skip()
     }
-    pass.again(after: Self.interval)
-    let (concerns, rank) = await look(at: cluster, from: own)
+    pass.again(after: ServerConcerns.interval)
+    let view = await look(at: cluster, from: own)
+    // This channel's own failure can be told only when it is over.
+    let concerns = view.concerns.filter { $0.trouble.key.condition != condition.name }
     // An alarm does not wait for a history that cannot be read.
     let incidents = Result {
       try feed.incidents(endedAfter: queue.horizon, at: max(agent.clock.wall, cluster.lastTime))
@@ -72,10 +73,10 @@ struct IncidentNotifier: Keeper {
     adopted = recorded?.index ?? adopted
     queue.observe(concerns, (try? incidents.get()) ?? [], record: recorded?.value, at: now)
 
-    if let news = queue.next(at: now, rank: rank) {
+    if let news = queue.next(at: now, rank: view.rank) {
       await send(news, in: cluster)
     } else {
-      await remind(in: cluster, isOnDuty: rank == 0 || lacksQuorumSince != nil)
+      await remind(in: cluster, isOnDuty: view.rank == 0 || lacksQuorumSince != nil)
     }
     survey.note(hasSent: queue.hasToldOfQuorum, through: channel.kind)
     if owesRecord, lacksQuorumSince == nil {
@@ -99,32 +100,24 @@ struct IncidentNotifier: Keeper {
     backoff = DeliveryBackoff()
   }
 
-  /// Returns what is wrong, and how many servers have their turns before this one.
-  private mutating func look(at cluster: Cluster, from own: NodeID) async -> ([Concern], Int) {
+  private mutating func look(at cluster: Cluster, from own: NodeID) async -> ServerConcerns {
     let wall = agent.clock.wall
-    // This channel's own failure can be told only when it is over.
-    let concerns = Concern.all(in: cluster, at: wall).filter {
-      $0.trouble.key.condition != condition.name
-    }
     if await log.hasQuorum() {
       lacksQuorumSince = nil
-      let before = cluster.controlPlane.count { $0.id < own && $0.id != cluster.leader }
-      return (concerns, await log.isLeading() ? 0 : before + 1)
+      return ServerConcerns(on: own, in: cluster, isLeading: await log.isLeading(), at: wall)
     }
     let since = lacksQuorumSince ?? wall
     lacksQuorumSince = since
     let peers = await survey.peers(in: cluster, about: channel.kind)
-    var lack = Concern.noQuorum(
-      on: own, in: cluster, answering: Set(peers.keys), stopped: agent.stoppedNodes, since: since,
+    return ServerConcerns(
+      on: own, in: cluster, withoutQuorumSince: since, peers: peers, stopped: agent.stoppedNodes,
       at: wall)
-    if peers.values.contains(where: { $0 != .waits }) { lack.isExcused = true }
-    return ([lack] + concerns, peers.keys.count { $0 < own })
   }
 
   private mutating func send(_ due: OwnerMessage.News, in cluster: Cluster) async {
     guard backoff.allowsAttempt(at: now) else { return }
     // The record of another server may not be applied yet. In doubt, the message comes twice.
-    if lacksQuorumSince == nil, await log.confirm(within: Self.interval),
+    if lacksQuorumSince == nil, await log.confirm(within: ServerConcerns.interval),
       await log.cluster().setup.deliveries[channel.kind] != cluster.setup.deliveries[channel.kind]
     {
       return

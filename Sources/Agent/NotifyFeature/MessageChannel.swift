@@ -32,10 +32,8 @@ struct ChannelStart: Equatable {
 
 /// The setting `notify.to`.
 struct URLChannel: MessageChannel {
-  static let condition: ConditionID = "notify"
-
   let kind = DeliveryRecord.Channel.url
-  var condition: ConditionID { Self.condition }
+  let condition = Ping.messageCondition
   let duty = "send messages to notify.to"
   let fix = "check that receiver, or name another: muster set notify.to=URL"
   let agent: any NodeAccess

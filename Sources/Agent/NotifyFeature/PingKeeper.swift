@@ -7,12 +7,11 @@ import Projections
 
 /// Calls `notify.ping` each minute, while this server leads a cluster that works.
 struct PingKeeper: Keeper {
-  private static let interval = Duration.seconds(60)
   /// A new leader, or the end of a trouble, is noticed after this time.
   private static let lookInterval = Duration.seconds(10)
   private static let gracePeriod = Duration.seconds(150)
 
-  let condition: ConditionID = "notify-ping"
+  let condition: ConditionID = Ping.condition
   let duty = "call notify.ping"
   let spacing = Duration.seconds(1)
   let agent: any NodeAccess
@@ -49,25 +48,15 @@ struct PingKeeper: Keeper {
     }
   }
 
-  /// A lesser trouble stops the pings only if no message can tell of it. Pings that have stopped
-  /// say nothing about a later outage.
   private func isWorking(_ cluster: Cluster) async -> Bool {
-    guard await log.hasQuorum() else { return false }
-    // The trouble of a failing ping does not count, or it could never end.
-    let concerns = Concern.all(in: cluster, at: agent.clock.wall).filter {
-      !$0.isExcused && $0.trouble.key.condition != condition.name
-    }
-    let canSend =
-      cluster.setup[\.notifyURL] != nil
-      && !concerns.contains { $0.trouble.key.condition == URLChannel.condition.name }
-    return concerns.allSatisfy { canSend && $0.impact < .api }
+    await log.hasQuorum() && Ping.isAllowed(in: cluster, at: agent.clock.wall)
   }
 
   private mutating func ping(_ receiver: Receiver, at now: Instant) async {
     do {
       try await receiver.send(ReceiverRequest(ping: receiver.url))
       backoff = DeliveryBackoff()
-      nextPing = now + Self.interval
+      nextPing = now + Ping.interval
     } catch {
       backoff.note(error, at: agent.clock.now)
     }

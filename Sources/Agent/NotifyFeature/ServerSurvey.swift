@@ -7,14 +7,7 @@ import Platform
 
 /// Asks other nodes what a sender cannot learn from the log.
 struct ServerSurvey: Sendable {
-  /// What a server says to one without a quorum.
-  enum PeerState: String {
-    /// The leader's messages cover the server that asks.
-    case hasQuorum
-    /// It has delivered the news.
-    case hasSent
-    case waits
-  }
+  typealias PeerState = ServerConcerns.PeerState
 
   private static let callLimit = Duration.seconds(2)
 

@@ -1,0 +1,43 @@
+package import Basics
+package import Membership
+
+/// What one server holds to be wrong, and when it has its turn to say so.
+package struct ServerConcerns: Sendable {
+  /// What a server says to one without a quorum.
+  package enum PeerState: String, Sendable {
+    /// The leader's messages cover the server that asks.
+    case hasQuorum
+    /// It has delivered the news.
+    case hasSent
+    case waits
+  }
+
+  /// The time between two looks.
+  package static let interval: Duration = .seconds(5)
+
+  /// The worst first.
+  package var concerns: [Concern]
+  /// How many servers have their turns before this one.
+  package var rank: Int
+
+  /// Takes the view of a server that has a quorum.
+  package init(on own: NodeID, in cluster: Cluster, isLeading: Bool, at now: Timestamp) {
+    concerns = Concern.all(in: cluster, at: now)
+    rank = isLeading ? 0 : 1 + cluster.controlPlane.count { $0.id < own && $0.id != cluster.leader }
+  }
+
+  /// Takes the view of a server that has had no quorum since some time.
+  /// - Parameters:
+  ///   - peers: the other servers that answer.
+  ///   - stopped: the names of the nodes that have announced a stop.
+  package init(
+    on own: NodeID, in cluster: Cluster, withoutQuorumSince since: Timestamp,
+    peers: [NodeID: PeerState], stopped: [String], at now: Timestamp
+  ) {
+    var lack = Concern.noQuorum(
+      on: own, in: cluster, answering: Set(peers.keys), stopped: stopped, since: since, at: now)
+    if peers.values.contains(where: { $0 != .waits }) { lack.isExcused = true }
+    concerns = [lack] + Concern.all(in: cluster, at: now)
+    rank = peers.keys.count { $0 < own }
+  }
+}
