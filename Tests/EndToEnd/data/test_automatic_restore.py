@@ -77,7 +77,8 @@ def survive(
     after(victim, witness)
     loss = bank.lost_seconds(witness, cut_time)
     outage = time.time() - cut_time
-    require("the database runs on another node", home(witness).name != victim.name)
+    # The volume changes its node only after the pod has started.
+    wait_until("the volume on another node", lambda: home(witness).name != victim.name, pause=1)
     boot(victim, witness)
     return all([is_in_time("lost writes", loss, LONGEST_LOSS), is_in_time("first commit", outage, LONGEST_OUTAGE)])
 
@@ -141,8 +142,8 @@ def test_five_power_cuts(cluster: Cluster) -> None:
     survive("without a hook", cluster, after=type_the_advice)
     expect("the old folders are named", server, "muster volume list", f"trash/{bank.volumes(server)[CLAIM]['volume']}")
     incidents = json.loads(server.shell("muster incidents -o json"))["incidents"]
-    incident = next(row["id"] for row in incidents if first.name in row["nodes"])
-    expect("the incident says what was lost", server, f"muster incidents {incident}", "seconds of writes")
+    stories = [server.shell(f"muster incidents {row['id']}") for row in incidents if first.name in row["nodes"]]
+    require("the incident of the power cut says what was lost", any("seconds of writes" in text for text in stories))
 
     for machine in cluster.servers:
         machine.shell("cat >/var/lib/muster/fence; chmod 700 /var/lib/muster/fence; sync", stdin=HOOK)
