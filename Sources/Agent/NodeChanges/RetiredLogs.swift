@@ -20,7 +20,8 @@ extension DataDirectory {
   }
 
   /// Moves the log with its datastore into `archive/`.
-  /// - Parameter keepsCA: whether the Kubernetes CA is copied there with its key.
+  /// - Parameter keepsCA: whether the Kubernetes CA is copied there with its key. The automatic
+  ///   backups, which have that key too, then move there.
   /// - Returns: the directory; nil if there was nothing to keep.
   @discardableResult
   func archiveLog(
@@ -30,13 +31,16 @@ extension DataDirectory {
     let archived = try retire(log, as: name)
     // The archived Secrets may be encrypted with them.
     if let archived, keepsCA || change == .join {
-
       for name in try PathReader.names(in: settingFiles) {
         try write(try read("\(settingFiles)/\(name)") ?? [], to: "\(archived)/files/\(name)")
       }
     }
-    guard keepsCA, let key = try read(kubernetes + "/ca.key") else { return archived }
+    guard keepsCA else { return archived }
     let destination = archived ?? unusedPath("\(retiredData)/\(name)")
+    // If the log is lost or damaged, they may be all that is left of the cluster.
+    let backups = "/" + Self.localBackupsName
+    if hasContent(path + backups) { try move(path + backups, to: destination + backups) }
+    guard let key = try read(kubernetes + "/ca.key") else { return archived }
     try write(key, to: destination + "/ca.key")
     if let certificate = try read(kubernetes + "/ca.crt") {
       try write(certificate, to: destination + "/ca.crt")

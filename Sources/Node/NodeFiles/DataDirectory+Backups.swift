@@ -9,7 +9,9 @@ extension DataDirectory {
   package var backupDisks: String { path + "/backup-disks" }
 
   /// The backup files that a server takes by itself. They have the cluster's keys.
-  package var localBackups: String { Self.absolute(path) + "/automatic-backups" }
+  package var localBackups: String { Self.absolute(path) + "/" + Self.localBackupsName }
+  /// The name of that directory, also in an archived log.
+  package static let localBackupsName: String = "automatic-backups"
 
   /// Exists from a restore's first change until its node exists.
   package var unfinishedRestore: String { path + "/restore.tmp" }

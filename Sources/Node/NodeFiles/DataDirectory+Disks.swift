@@ -121,10 +121,11 @@ extension DataDirectory {
     try remove(discardMark)
   }
 
-  /// Returns whether a relative path names a log or a datastore. Nothing else is ever emptied.
+  /// Returns whether a relative path names a log, a datastore or the automatic backups. Nothing
+  /// else is ever emptied.
   private static func isMovable(_ name: String) -> Bool {
-    ["log", "archive/log-", "datastore.", "archive/datastore-"].contains { name.hasPrefix($0) }
-      && !name.contains("..")
+    ["log", "archive/log-", "datastore.", "archive/datastore-", localBackupsName]
+      .contains { name.hasPrefix($0) } && !name.contains("..")
   }
 
   private func requireDisks() throws(Failure) {

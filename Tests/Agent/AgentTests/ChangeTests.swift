@@ -250,6 +250,56 @@ struct ChangeTests {
     #expect(steps > 1)
   }
 
+  /// Crashes a case after each step, on a node with an automatic backup.
+  /// - Returns: how many copies of that backup each run has left.
+  private func backupsLeft(by which: Case, losing lost: String?) async throws -> Set<Int> {
+    var counts: Set<Int> = []
+    var steps = 0
+    var hasCrashed = true
+    while hasCrashed {
+      steps += 1
+      try await withDataDirectory { settings in
+        let directory = settings.dataDirectory
+        try await prepare(which, settings)
+        try directory.write([1], to: directory.localBackups + "/last.backup")
+        if let lost { try FileManager.default.removeItem(atPath: "\(directory.path)/\(lost)") }
+        hasCrashed = try await run(which, settings, steps: steps)
+        try await restart(settings)
+        guard which.hasIntent || !hasCrashed else { return }
+        #expect(!directory.exists(directory.localBackups), "after \(steps) steps")
+        let files = try FileManager.default.subpathsOfDirectory(atPath: directory.path)
+        counts.insert(files.count { $0.hasSuffix("/last.backup") })
+      }
+    }
+    return counts
+  }
+
+  @Test("The automatic backups are archived with the CA, and are otherwise deleted with its key")
+  func automaticBackups() async throws {
+    for lost in [nil, "log", "kubernetes/ca.key"] {
+      #expect(try await backupsLeft(by: .leave, losing: lost) == [1], "\(lost ?? "nothing") lost")
+    }
+    #expect(try await backupsLeft(by: .joinAsWorker, losing: nil) == [1])
+    #expect(try await backupsLeft(by: .demotion, losing: nil) == [0])
+  }
+
+  @Test("The automatic backups also reach an archive on another disk")
+  func archiveOnAnotherDisk() async throws {
+    let disk = "/dev/shm/muster-archive-\(UUID())"
+    try FileManager.default.createDirectory(atPath: disk, withIntermediateDirectories: false)
+    defer { try? FileManager.default.removeItem(atPath: disk) }
+    try await withDataDirectory { settings in
+      let directory = settings.dataDirectory
+      try await prepare(.leave, settings)
+      try FileManager.default.createSymbolicLink(
+        atPath: directory.retiredData, withDestinationPath: disk)
+      try directory.write([1], to: directory.localBackups + "/last.backup")
+      try await run(.leave, settings)
+      let files = try FileManager.default.subpathsOfDirectory(atPath: disk)
+      #expect(files.contains { $0.hasSuffix("/automatic-backups/last.backup") })
+    }
+  }
+
   @Test("A repeated leave begins its datastore above the revision that the first run noted")
   func notedRevision() async throws {
     try await withDataDirectory { settings in

@@ -127,8 +127,9 @@ enum LeaveMessages {
   }
 
   static func caArchived(in path: String) -> String {
-    "The old log, the objects and the Kubernetes CA with its key are in \(path). Delete ca.key "
-      + "there if the old cluster goes on: it still signs certificates."
+    "The old log, the objects and the Kubernetes CA with its key are in \(path). If the old "
+      + "cluster goes on, delete ca.key and any automatic-backups there: that key still signs "
+      + "certificates."
   }
 
   static func heldCAKey(_ name: String) -> String {
