@@ -53,6 +53,8 @@ struct AddNode: AsyncParsableCommand {
       "Use this secret instead of a random one: 32 characters.", valueName: "token"),
     transform: { try JoinString.token(chosen: $0) })
   var token: String?
+  @Option(file: "Use the secret in this file, 32 hex digits, which ps then does not show.")
+  var tokenFile: String?
   @Option(name: formatNames(), help: "How to print it.")
   var format = Format.pretty
 
@@ -60,13 +62,17 @@ struct AddNode: AsyncParsableCommand {
     if worker, controlPlane {
       throw ValidationError("--worker and --control-plane exclude each other")
     }
+    if token != nil, tokenFile != nil {
+      throw ValidationError("--token and --token-file exclude each other")
+    }
   }
 
   func run() async throws {
+    let secret = try tokenFile.map { try SharedToken(file: $0).secret } ?? token
     let request = InvitationRequest(
       command: CommandID.generate().description, uses: uses,
       ttlSeconds: lifetime?.wholeSeconds ?? 3600,
-      role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: token)
+      role: worker ? "worker" : controlPlane ? "control-plane" : nil, token: secret)
     let invitation = try await agent.client.append(API.invite(request), timeout: timeout.duration)
     let text = InvitationText(invitation)
     switch format {

@@ -30,6 +30,20 @@ extension Program {
       }
     }
 
+    @Test("A token that both sides read from a file admits a worker")
+    func tokenFile() async throws {
+      try await withSandbox { sandbox in
+        let cluster = try await sandbox.startNode("n1")
+        let node = try await sandbox.startNode("w1")
+        let file = sandbox.directory.path + "/token"
+        try "00112233445566778899aabbccddeeff\n".write(
+          toFile: file, atomically: true, encoding: .utf8)
+        try await cluster.succeed("add-node", "--worker", "--token-file", file)
+        try await node.succeed("join", "\(cluster.address)", "--token-file", file, "--worker")
+        #expect(try await cluster.succeed("nodes").contains("w1"))
+      }
+    }
+
     @Test(
       "Each reason to refuse a token has its own message, and the node does not change"
     )
