@@ -7,6 +7,7 @@ import NodeKit
 import Platform
 import Projections
 import Testing
+import Volumes
 
 @testable import NodeFiles
 @testable import NodeOptions
@@ -19,7 +20,7 @@ import Testing
 extension KeeperLaws {
   static let ofLife: [KeeperLaws] = [
     followers, newAddress, scheduledBackups, unreadLedger, watches, missingPrograms, formerWorker,
-    workerCA, workerKey, upgrade, secretsKey, olderDefaults, olderPins,
+    workerCA, workerKey, upgrade, secretsKey, olderDefaults, olderPins, automaticBackups,
   ]
 
   private static let followers = KeeperLaws(description: "a node's life") { node in
@@ -67,6 +68,25 @@ extension KeeperLaws {
       schedule: try BackupSchedule(parsing: "every 24h, keep 3, to /backups"), records: records,
       changed: changed, log: { node.log }, takeBackup: { try node.machine.work("backup") })
     return [scheduler, LedgerWatch(directory: node.directory, backups: records)]
+  }
+
+  /// The server has two earlier backups, and room for more.
+  private static let automaticBackups = KeeperLaws(description: "automatic backups") { node in
+    let directory = node.directory
+    for name in ["key", "muster_c_n1_1Z.backup", "muster_c_n1_2Z.backup"] {
+      try directory.write([], to: "\(directory.localBackups)/\(name)")
+    }
+    node.log.append(.datastoreFounded(DatastoreFounded(voters: [NodeID(1)])))
+    let changed = VersionSignal()
+    let local = LocalBackups(directory)
+    let scheduler = BackupScheduler(
+      schedule: BackupSchedule(usualIn: directory.localBackups),
+      records: BackupRecords(directory, raising: changed), changed: changed, log: { node.log },
+      takeBackup: {
+        _ = try await local.prepare()
+        try node.machine.work("backup")
+      }, local: local)
+    return [scheduler]
   }
 
   /// The file could not be read at the start, and the ledger has changed since.
