@@ -196,7 +196,7 @@ def check_worker(cluster: Cluster, server: Machine, worker: Machine) -> None:
     digest = server.shell("sha256sum /var/lib/muster/kubernetes/ca.key").split()[0]
     digests = worker.shell("find /var/lib/muster -type f -size -64k -exec sha256sum {} + || true")
     require("it has its own key, and not the CA's", "node.key" in digests and digest not in digests)
-    cluster.type(server, f"muster remove-node {worker.name} --force --reason stolen --yes")
+    cluster.type(server, f"muster remove-node {worker.name} --force --reason stolen --yes --timeout 1m")
     expect("a removed node reads nothing", worker, f"{as_node} get node {worker.name}", "cannot impersonate", code=1)
 
 
