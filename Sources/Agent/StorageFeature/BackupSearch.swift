@@ -21,7 +21,7 @@ struct BackupSearch: FeatureOperation {
     let repository = try await VolumeCalls(agent).repository(of: volume, in: cluster.setup)
     try await repository.requireSharedDirectory()
     let all = try await repository.backups()
-    return all.filter { $0.belongs(to: cluster) }.newestFirst(at: .now)
+    return all.counting(in: cluster, at: .now)
       + all.filter { !$0.belongs(to: cluster) }.sorted { $0.time > $1.time }
   }
 

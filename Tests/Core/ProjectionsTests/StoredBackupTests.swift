@@ -167,6 +167,26 @@ import Testing
     #expect(kept == [24, 48, 72, 106, 107, 108, 109].map(hour))
   }
 
+  @Test("The newest backup counts only if it was judged as a draft, or if the log has it")
+  func verdict() {
+    var cluster = Cluster(id: ClusterID(1), incarnation: 1, formed: hour(0), nodes: [])
+    cluster.setup.settings = ["backup.to": .init("/b", at: 0)]
+    var all = backups(at: [1, 2, 3], by: cluster.id.description)
+    func newest(afterRound round: UInt64) -> String? {
+      var outcome = RoundOutcome(after: 1, time: hour(3))
+      outcome.saved = [SavedData("a", at: hour(3))]
+      outcome.saved[0].round = round
+      cluster.setup.volumes.apply(.backupEnded(outcome), at: 9)
+      return all.counting(in: cluster, at: hour(4)).first?.id
+    }
+    #expect(newest(afterRound: 2) == "3")
+    for place in all.indices { all[place].skippedDraft = true }
+    #expect(newest(afterRound: 2) == "2" && newest(afterRound: 3) == "3")
+    // A log of another incarnation knows nothing of those rounds.
+    all[2].order?.incarnation = 2
+    #expect(newest(afterRound: 2) == "3")
+  }
+
   @Test("Only a backup between two rounds for all relies on a check, and for an hour at most")
   func skippedCheck() {
     func skips(

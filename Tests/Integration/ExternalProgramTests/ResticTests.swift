@@ -170,6 +170,21 @@ final class ResticTests: Sendable {
     #expect(try stored == 1)
   }
 
+  @Test("Such a backup of which the log has no word is deleted after the next one")
+  func oneRunUnjudged() async throws {
+    try await save(.consistent)
+    try await saveUnchecked(expecting: .init(files: 2, bytes: 9))
+    #expect(try await repository.backups().count(where: \.skippedDraft) == 1)
+    var context = terms(checkedBefore: 0)
+    context.retention = BackupRetention("9")
+    let next = try await VerifiedBackup(in: repository, of: "c", context)
+    try await VerifiedBackup.thinning([next]) {
+      _ = try await next.save(
+        .init(paths: ["pvc-1"], directory: base + "/data-volumes"), as: next.label(at: .now))
+    }
+    #expect(try await repository.backups().map(\.skippedDraft) == [false, false])
+  }
+
   @Test(
     "Such a backup checks the target at once if restic meets a loss",
     arguments: ["pvc-1", "pvc-1/index/*"])

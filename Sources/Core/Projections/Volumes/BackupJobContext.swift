@@ -108,6 +108,14 @@ package struct BackupJobContext: Codable, Sendable {
     }
   }
 
+  /// Returns the newest of one cluster's backups in a repository if it lacks a verdict.
+  package func unjudged(among backups: [StoredBackup]) -> StoredBackup? {
+    guard let newest = backups.newestFirst(at: time).first else { return nil }
+    let known = StoredBackup.Order(
+      incarnation: order.incarnation, round: rounds[newest.volume] ?? 0)
+    return newest.lacksVerdict(after: known) ? newest : nil
+  }
+
   /// Says what a repository lacks of what the log knows; nil if it lacks nothing.
   package func loss(in name: String, having backups: [StoredBackup]) -> String? {
     guard let round = rounds[name] else { return nil }

@@ -46,6 +46,8 @@ package struct StoredBackup: Equatable, Sendable {
   package var bystanders: [String] = []
   /// Nil if a release before 0.6.0 took it.
   package var shape: ClaimShape?
+  /// Whether restic wrote it under the cluster's name, before its local copy was judged.
+  package var skippedDraft: Bool = false
   /// When it was found to lack data.
   package var damaged: Timestamp?
   /// If `time` cannot be right, the latest time at which it may have been taken.
@@ -69,6 +71,14 @@ package struct StoredBackup: Equatable, Sendable {
     return (order, time) > (otherOrder, other.time)
   }
 
+  /// Returns whether nothing proves that it is whole: it was no draft, and the log has no word of
+  /// it. Its machine may have died before the verdict, or may have failed to delete it.
+  /// - Parameter known: that of the volume's newest backup in the log, with round 0 if it has none.
+  package func lacksVerdict(after known: Order) -> Bool {
+    guard skippedDraft, let order, known.round > 0 else { return false }
+    return order.incarnation == known.incarnation && order.round > known.round
+  }
+
   /// Returns whether a cluster took it, or one of its ancestors did before it was succeeded.
   package func belongs(to owner: Cluster) -> Bool {
     guard let ancestor = owner.setup.ancestors.last(where: { $0.id.description == cluster }) else {
@@ -81,6 +91,15 @@ package struct StoredBackup: Equatable, Sendable {
 extension [StoredBackup] {
   /// How much good clocks may differ.
   private static let clockMargin = Duration.seconds(300)
+
+  /// Returns the backups of one repository that count for a cluster, the newest first.
+  package func counting(in cluster: Cluster, at now: Timestamp) -> Self {
+    let own = filter { $0.belongs(to: cluster) }.newestFirst(at: now)
+    guard let newest = own.first, newest.cluster == cluster.id.description else { return own }
+    let round = cluster.setup.newestBackup(of: newest.volume)?.round ?? 0
+    let known = StoredBackup.Order(incarnation: cluster.incarnation, round: round)
+    return newest.lacksVerdict(after: known) ? Array(own.dropFirst()) : own
+  }
 
   /// Sorts the backups of one repository and one line of clusters by the log, the newest first.
   /// Dates that contradict that order, or lie in the future, are corrected.

@@ -78,6 +78,7 @@ struct ResticSnapshot: Decodable {
     backup.claim = values(of: "claim").first ?? ""
     backup.size = values(of: "bytes").first.flatMap { Int64($0) }
     backup.inodes = summary?.inodes
+    backup.skippedDraft = !values(of: "expected").isEmpty
     backup.companions = values(of: "with")
     backup.bystanders = values(of: "beside")
     // With an unreadable shape, a restore says that the backup has none.

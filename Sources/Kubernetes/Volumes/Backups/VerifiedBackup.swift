@@ -11,7 +11,8 @@ import Projections
 /// name only once it is known to be whole.
 ///
 /// That takes five runs of restic. Between two checks of the target, a local copy is saved in one
-/// run: a tag says what the copy has, so the snapshot itself shows whether it lacks a file.
+/// run: a tag says what the copy has, so the snapshot itself shows whether it lacks a file. It does
+/// not show whether the copy was intact, so the newest such snapshot counts only if the log has it.
 struct VerifiedBackup {
   /// What restic reads.
   struct Content {
@@ -262,9 +263,13 @@ struct VerifiedBackup {
     var incomplete: [String: [String]] = [:]
     for member in group {
       let snapshots = try await member.repository.snapshots() ?? []
-      all[member.name] = snapshots.compactMap { $0.backup(of: member.name) }
+      // It would count once it is not the newest.
+      let unjudged = member.context.unjudged(
+        among: member.earlier.filter { $0.cluster == member.cluster })?.id
+      all[member.name] = snapshots.filter { $0.id != unjudged }
+        .compactMap { $0.backup(of: member.name) }
       incomplete[member.name] = snapshots.filter {
-        $0.isIncomplete && $0.hostname == member.cluster
+        $0.isIncomplete && $0.hostname == member.cluster || $0.id == unjudged && !hasFailed
       }.map(\.id)
     }
     let surplus = first.surplus(among: all)
