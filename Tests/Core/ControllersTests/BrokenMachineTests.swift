@@ -14,7 +14,7 @@ import Testing
 @Suite("A machine whose disk is dead, and whose kernel answers") struct BrokenMachineTests {
   /// What the leader knows of n2.
   enum Evidence: CaseIterable {
-    case none, deadDisk, agentGone, unready, agentGoneAndUnready, stopped
+    case none, deadDisk, agentGone, unready, agentGoneAndUnready, stopped, booting
   }
 
   private static let down = "record that n2 is down"
@@ -33,11 +33,13 @@ import Testing
     try bench.host.record(.volume(.backupEnded(outcome)))
   }
 
-  /// Returns what a leader plans at first, and a minute later.
-  private func actions(given evidence: Evidence) throws -> [String] {
-    let hasAgent = ![.agentGone, .agentGoneAndUnready, .stopped].contains(evidence)
+  /// Returns what a leader plans at first, and some time later.
+  private func actions(given evidence: Evidence, until end: Int = 70, isSilent: Bool = false) throws
+    -> [String]
+  {
+    let hasAgent = ![.agentGone, .agentGoneAndUnready, .stopped, .booting].contains(evidence)
     try bench.api.edit(Node.self, "n2") {
-      let isReady = ![.unready, .agentGoneAndUnready, .stopped].contains(evidence)
+      let isReady = ![.unready, .agentGoneAndUnready, .stopped, .booting].contains(evidence)
       $0.status.conditions.setReady(isReady ? "True" : "Unknown", reason: "", at: "")
     }
     var objects = try bench.objects()
@@ -45,11 +47,12 @@ import Testing
       objects[query] = objects[ObjectQuery<Pod>(namespace: "shop")]
     }
     var controller = FailoverController()
-    return [10, 70].flatMap { seconds in
+    return [10, end].flatMap { seconds in
       let now = Instant.zero + .seconds(seconds)
       var signs = LastContacts(at: .zero)
       signs.hear(n2, at: hasAgent ? now : .zero)
-      signs.note(n2, at: now)
+      if !isSilent { signs.note(n2, at: now) }
+      signs.vanished = evidence == .booting ? [n2] : []
       signs.deadDisks = evidence == .deadDisk ? [n2] : []
       signs.stoppedAgents = evidence == .stopped ? ["n2"] : []
       let situation = Situation(
@@ -74,6 +77,28 @@ import Testing
   func noConsent(_ evidence: Evidence) throws {
     try bench.annotate("b", "restore-after", nil)
     #expect(try actions(given: evidence) == [])
+  }
+
+  @Test(
+    "has the time of its most patient claim to boot, but ten minutes at most",
+    arguments: ["5m": 300, "30d": 600], [true, false])
+  func slowBoot(_ patience: (key: String, value: Int), isHastyAPod: Bool) throws {
+    for name in ["a", "b"] { try bench.annotate(name, "restore-after", patience.key) }
+    if isHastyAPod {
+      try bench.addPod("queue", of: "StatefulSet")
+    } else {
+      try bench.addVolume("c")
+      try bench.addUser("queue", of: "c")
+      try bench.annotate("c", "restore-after", "0s")
+      var outcome = RoundOutcome(after: 11, time: bench.clock.wall)
+      outcome.saved = [SavedData("pvc-c", at: outcome.time)]
+      try bench.host.record(.volume(.backupEnded(outcome)))
+    }
+    try bench.host.record(.failover(.down(n2, since: bench.clock.wall)))
+    for (seconds, isCut) in [(patience.value - 10, false), (patience.value + 10, true)] {
+      let planned = try actions(given: .booting, until: seconds, isSilent: true)
+      #expect(planned.contains(Self.hook) == isCut)
+    }
   }
 
   @Test("keeps its other pods until it is fenced, and loses none by force")

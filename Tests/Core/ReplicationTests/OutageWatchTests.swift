@@ -53,6 +53,24 @@ import Testing
     #expect(try down(silent: [5], isReachable: false) == [])
   }
 
+  @Test("A machine that nobody has found counts as vanished until its agent is heard")
+  func vanishing() throws {
+    let members = try (1...5).map(member)
+    let cluster = Cluster(
+      id: ClusterID(1), incarnation: 1, formed: Timestamp(milliseconds: 0), nodes: members)
+    let (answering, silent) = (NodeID(4), NodeID(5))
+    let now = Instant.zero + .seconds(5)
+    let answers = [NodeID(1): [answering: now], NodeID(2): [:], NodeID(3): [:]]
+    var watch = OutageWatch()
+    var signs = LastContacts(at: .zero)
+    _ = watch.judge(
+      [answering, silent], answers, &signs, in: cluster, unready: [], from: now, to: now)
+    signs.note(silent, at: now + .seconds(60))
+    #expect(signs.vanished == [silent])
+    signs.hear(silent, at: now + .seconds(90))
+    #expect(signs.vanished.isEmpty)
+  }
+
   @Test("Each false alarm doubles the silence that makes a machine missing, for ten minutes")
   func flapping() {
     let node = NodeID(5)

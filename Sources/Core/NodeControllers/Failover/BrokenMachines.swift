@@ -13,8 +13,9 @@ extension ControllerPass {
   /// Returns whether no application can use a machine's volumes, whatever signs of life it gives.
   mutating func isBroken(_ member: Member) -> Bool {
     if situation.signs.deadDisks.contains(member.id) { return true }
-    // An agent that was stopped has not died with its disk.
+    // An agent that was stopped has not died with its disk, and after a boot it has yet to start.
     if situation.signs.stoppedAgents.contains(member.name) { return false }
+    if situation.signs.vanished.contains(member.id) { return false }
     return situation.signs.missesAgent(member.id, at: now)
       && listIfKnown(Node.all)?[member.name]?.isReady == false && !restores(on: member).isEmpty
   }

@@ -172,19 +172,24 @@ struct OutageHandler: Sendable {
     _ outage: Outage, _ pods: [Pod], _ restores: [AutomaticRestore], mayRunHook: Bool,
     _ pass: inout ControllerPass
   ) {
-    let claims = restores.filter { [.wait, .fence].contains($0.step) }.flatMap(\.claims)
+    let coming = restores.filter { [.wait, .fence].contains($0.step) }
+    let claims = coming.flatMap(\.claims)
     var waiting: [String] = []
     if !pods.isEmpty { waiting.append("\(shortList(pods.map(\.fullName))) cannot run elsewhere") }
     if !claims.isEmpty { waiting.append("muster does not restore \(shortList(claims)) elsewhere") }
     guard !waiting.isEmpty else { return }
 
     var text = waiting.joined(separator: ", and ") + " until \(member.name) is known to be off"
-    // A machine that is only rebooting gets the time that its claims allow. That time does not run
-    // without a quorum: machines that lost their power together come back one after the other.
-    let isOverdue = restores.contains {
-      $0.step == .fence && pass.hasPassed(start + max(.zero, $0.delay - OutageWatch.downAfter))
+    // That time does not run without a quorum: machines that lost their power together come back
+    // one after the other.
+    func hasBeenDown(for time: Duration) -> Bool {
+      pass.hasPassed(start + max(.zero, time - OutageWatch.downAfter))
     }
-    if mayRunHook, !pods.isEmpty || isOverdue {
+    let isOverdue = coming.contains { $0.step == .fence && hasBeenDown(for: $0.delay) }
+    // A machine that is cut while it boots stays off, and all these claims lose writes. So it gets
+    // the longest of their times, but no claim holds the others up for longer than a reboot may.
+    let mayBoot = coming.contains { !hasBeenDown(for: min($0.delay, Trouble.absenceLimit)) }
+    if mayRunHook, !mayBoot, !pods.isEmpty || isOverdue {
       let errand = Errand.switchOff(member.id, outage: outage.index)
       switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
       case .switchedOff:

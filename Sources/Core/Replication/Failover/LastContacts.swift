@@ -21,11 +21,15 @@ package struct LastContacts: Sendable {
   package var deadDisks: Set<NodeID> = []
   /// The names of the machines whose agents have stopped in order.
   package var stoppedAgents: Set<String> = []
+  /// The machines that a survey has not found since their last heartbeat. One that answers again
+  /// may be booting.
+  package var vanished: Set<NodeID> = []
 
   package init(at now: Instant) { began = now }
 
   package mutating func hear(_ node: NodeID, at time: Instant) {
     heartbeats[node] = time
+    vanished.remove(node)
     note(node, at: time)
   }
 

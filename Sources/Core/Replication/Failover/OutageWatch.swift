@@ -109,10 +109,11 @@ package struct OutageWatch: Sendable {
         && signs.knownSilence(of: node, at: now) > now - streak.first
     }
     guard suffices else { return [] }
-    for node in suspects where outages[node] == nil {
+    let unfound = suspects.filter { signs.knownSilence(of: $0, at: now) > now - start }
+    signs.vanished.formUnion(unfound)
+    for node in unfound where outages[node] == nil {
       let wasGoneAtStart = !signs.hasHeard(node) && unready.contains(node)
-      let isKnown = signs.reachable.contains(node) || wasGoneAtStart
-      guard isKnown, signs.knownSilence(of: node, at: now) > now - start else { continue }
+      guard signs.reachable.contains(node) || wasGoneAtStart else { continue }
       let old = streaks[node]
       streaks[node] = Streak(first: old?.first ?? start, last: now, count: (old?.count ?? 0) + 1)
     }
