@@ -13,16 +13,24 @@ import VolumeRules
 /// Begins the restores that claims ask for with muster/restore-after, once their machine is fenced.
 /// They are planned and carried out like those of `muster volume restore`.
 struct AutomaticRestorer: Keeper, FeatureOperation {
+  /// When a group of claims may get its next try.
+  private struct Retry {
+    var time: Instant
+    var pause: Duration
+    /// Why the last try did not begin; nil if it did.
+    var problem: String?
+  }
+
   private static let lookInterval = Duration.seconds(1)
+  /// The pause between two tries doubles from the first to the second.
+  private static let pauses = Duration.seconds(10)...Duration.seconds(300)
 
   let condition: ConditionID = "automatic-restore"
   let duty = "restore the volumes of machines that are off"
   let longestPass = Duration.seconds(900)
   let agent: any NodeAccess
   /// By claims.
-  private var attempts: [[String]: RestoreAttempts] = [:]
-  /// Why the last try did not begin, likewise.
-  private var problems: [[String]: String] = [:]
+  private var retries: [[String]: Retry] = [:]
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -31,57 +39,39 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
     let node = try agent.controlPlane("restore volumes")
     let cluster = await node.cluster()
     let hasFence = cluster.setup.failover.outages.values.contains { $0.fence != nil }
-    guard hasFence || !attempts.isEmpty, await node.isLeading() else {
-      attempts = [:]
-      problems = [:]
-      return
-    }
+    guard hasFence, await node.isLeading() else { return retries = [:] }
     let restores = node.observation?.currentObjects.automaticRestores(in: cluster, at: .now) ?? []
     for restore in restores {
       let claims = restore.claims
-      var own = attempts[claims] ?? RestoreAttempts()
-      if let action = own.next(for: restore, at: pass.clock.now) {
-        problems[claims] = nil
-        do { try await begin(action, restore, refusal: own.refusal) } catch {
-          problems[claims] = "\(error)"
-          // A dead machine may have run the API server that answered until now.
-          if error.exitStatus != .refused { own.retrySoon(after: pass.clock.now) }
-        }
+      if restore.outage == nil { retries[claims] = nil }
+      guard restore.step == .restore else { continue }
+      if pass.clock.now >= retries[claims]?.time ?? .zero {
+        retries[claims] = await attempt(restore, after: retries[claims]?.pause, on: pass.clock)
+        // The transfer that has begun has an alert of its own.
+        guard retries[claims]?.problem != nil else { continue }
       }
-      attempts[claims] = own.count > 0 ? own : nil
-      if own.count == 0 { problems[claims] = nil }
-      let failure = cluster.setup.volumes.placements[restore.volumes[0].fullName]?.value.problem
-      if let refusal = own.refusal {
-        pass.report(alert(aboutUnplaced: restore, refusal))
-      } else if restore.step == .restore,
-        let problem = problems[claims] ?? (own.count > 1 ? failure : nil), !problem.isEmpty
-      {
+      if let problem = retries[claims]?.problem ?? restore.failure {
         pass.report(alert(about: claims, problem))
       }
     }
   }
 
-  private func begin(
-    _ action: RestoreAttempts.Action, _ restore: AutomaticRestore, refusal: String?
-  ) async throws {
-    switch action {
-    case .restore(let node): try await begin(restore, on: node)
-    case .withdraw:
-      let state = try await agent.confirmed(to: "restore volumes").cluster.setup.volumes
-      guard let group = state.transfers[restore.volumes[0].fullName]?.value.group,
-        let step = state.failure(of: group.id, because: refusal ?? "")
-      else { return }
-      try await agent.append(
-        .volume(.advanced(step)), actor: settings.name, reason: "another node gets a try")
+  private func attempt(
+    _ restore: AutomaticRestore, after earlier: Duration?, on clock: any ServiceClock
+  ) async -> Retry {
+    var pause = earlier.map { min($0 * 2, Self.pauses.upperBound) } ?? Self.pauses.lowerBound
+    var problem: String?
+    do { try await begin(restore) } catch {
+      problem = "\(error)"
+      // A dead machine may have run the API server that answered until now.
+      if error.exitStatus != .refused { pause = Self.pauses.lowerBound }
     }
+    return Retry(time: clock.now + pause, pause: pause, problem: problem)
   }
 
-  private func begin(_ restore: AutomaticRestore, on node: String) async throws {
+  private func begin(_ restore: AutomaticRestore) async throws {
     let cluster = try await agent.confirmed(to: "restore volumes").cluster
-    let planner = TransferPlanner(agent)
-    var change = VolumeChange(.restore, claims: restore.claims)
-    change.node = node
-    let plans = try await planner.plans(for: change, planner.check(restore.claims, in: cluster))
+    let plans = try await plans(for: restore, in: cluster)
     let backups = plans.compactMap(\.backup)
     if let objection = restore.objection(
       to: backups, besides: plans.flatMap(\.damaged), in: cluster)
@@ -96,14 +86,20 @@ struct AutomaticRestorer: Keeper, FeatureOperation {
     logger.notice("\(shortList(restore.claims)) is being restored, since \(reason)")
   }
 
-  private func alert(aboutUnplaced restore: AutomaticRestore, _ refusal: String) -> Alert {
-    let claims = restore.claims.joined(separator: " ")
-    return Alert(
-      condition, of: restore.claims[0],
-      text: "muster has restored \(shortList(restore.claims)), but "
-        + VolumeEvent.recordable(refusal),
-      fix: "remove that cause, bring \(restore.member.name) back, or choose another node: muster "
-        + "volume move --cancel \(claims) && muster volume restore \(claims) --node NODE")
+  /// Plans the restore on the first node that can begin it.
+  private func plans(for restore: AutomaticRestore, in cluster: Cluster) async throws
+    -> [TransferPlanner.PlannedTransfer]
+  {
+    let planner = TransferPlanner(agent)
+    let check = try await planner.check(restore.claims, in: cluster)
+    var change = VolumeChange(.restore, claims: restore.claims)
+    var errors: [any Error] = []
+    for node in restore.nextTargets {
+      change.node = node
+      do { return try await planner.plans(for: change, check) } catch { errors.append(error) }
+    }
+    throw errors.first { $0.exitStatus != .refused } ?? errors.first
+      ?? Failure("no other node can take it", .refused)
   }
 
   private func alert(about claims: [String], _ reason: String) -> Alert {

@@ -307,48 +307,6 @@ extension ControllerBench {
     #expect(try restore().obstacle?.fix?.hasSuffix("backup- muster/restore-after=30s") == true)
   }
 
-  @Test("is tried on each node in turn, with pauses that grow only after that")
-  func nodesInTurn() throws {
-    try fence()
-    let restore = try restore()
-    var attempts = RestoreAttempts()
-    let tries = (0..<70).compactMap { second in
-      attempts.next(for: restore, at: .zero + .seconds(second)).map { (second, $0) }
-    }
-    #expect(tries.map(\.0) == [0, 10, 20, 40, 60])
-    #expect(tries.map(\.1) == ["n1", "n3", "n1", "n3", "n1"].map { .restore(on: $0) })
-  }
-
-  @Test("leaves a node that the scheduler refuses, but only for one that has had no try")
-  func refusedNodes() throws {
-    try fence()
-    try bench.api.edit(Pod.self, "shop/db") {
-      $0.spec.nodeName = ""
-      $0.status.conditions = [ObjectCondition(type: "PodScheduled", status: "False")]
-      $0.status.conditions[0].reason = "Unschedulable"
-    }
-    for name in ["pvc-a", "pvc-b"] {
-      try bench.api.edit(PersistentVolume.self, name) { $0.status.phase = "Bound" }
-    }
-    var attempts = RestoreAttempts()
-    func actions(withOfferOn node: UInt64) throws -> [RestoreAttempts.Action?] {
-      var transfer = VolumeTransfer(
-        volume: "pvc-a", claim: "shop/a", from: "n2", to: NodeID(node),
-        origin: .backup(snapshot: "1"))
-      transfer.group = TransferGroup(id: node, size: 1)
-      transfer.outage = 7
-      try bench.host.record(.volume(.moving(transfer)))
-      _ = attempts.next(for: try restore(), at: .zero)
-      try bench.host.record(
-        .volume(.advanced(TransferStep(group: node, from: .installing, to: .installing))))
-      let offered = try restore()
-      return [0, 59, 60].map { attempts.next(for: offered, at: .zero + .seconds($0)) }
-    }
-    #expect(try actions(withOfferOn: 1) == [nil, nil, .withdraw])
-    #expect(try actions(withOfferOn: 3) == [nil, nil, nil])
-    #expect(attempts.refusal?.hasPrefix("the scheduler does not place shop/db on n3") == true)
-  }
-
   @Test("is an alert beforehand if its pod can run on no other node, but not during a cordon")
   func tiedPod() async throws {
     for name in ["n1", "n3"] {

@@ -189,6 +189,7 @@ extension ControllerCase {
 
   /// Has muster restore the volume c on n3 after the death of n2, and gives its next pod that node.
   private func offer() async throws {
+    bench.host.state.members[0] = FakeHost.member(1, release: "0.8.0")
     try bench.api.edit(PersistentVolumeClaim.self, "shop/c") {
       $0.metadata.annotations["muster/restore-after"] = "0s"
     }

@@ -46,20 +46,31 @@ package struct AutomaticRestore: Sendable {
   package private(set) var loss = Duration.zero
   /// The index of the machine's outage; nil if it is up.
   package let outage: UInt64?
-  /// Whether the claims are being moved or restored.
-  let isUnderWay: Bool
-  /// The name of the node on which the restored data waits for a pod; nil if there is none.
-  package let offeringNode: String?
+  /// Why the last restore in this outage has failed; nil if none has.
+  package let failure: String?
   /// Whether the pods have a node.
   let arrival: VolumeArrival
   /// The names of the other nodes that may take the claims, the best first.
-  let targets: [String]
+  private let targets: [String]
   /// The round of the backups that the log names.
   private let round: UInt64
   /// The largest loss that the claims accept.
   private let lossLimit: Duration
 
   package var claims: [String] { volumes.map(\.claim) }
+
+  /// The names of the nodes in the order in which they get a try now. Only a trial shows whether a
+  /// node has room, and whether the scheduler takes it, so the one that has failed comes last.
+  package var nextTargets: [String] {
+    let failed = targets.first { failure?.hasPrefix(VolumePlacement.mark($0)) == true }
+    let later = failed.map(targets(after:)) ?? []
+    return later + targets.dropLast(later.count)
+  }
+
+  /// Returns the nodes whose turn comes after that of one; all if it may not take the claims.
+  func targets(after node: String) -> [String] {
+    targets.firstIndex(of: node).map { Array(targets[($0 + 1)...]) } ?? targets
+  }
 
   /// - Parameter volumes: those of one member that share pods. One of them has the annotation.
   init(of volumes: [PersistentVolume], on member: Member, _ facts: RestoreFacts) {
@@ -71,9 +82,10 @@ package struct AutomaticRestore: Sendable {
     round = volumes.map { setup.savedRound(of: $0.fullName) }.min() ?? 0
     let intervals = volumes.map { facts.schedule.interval(of: $0.fullName) }
     lossLimit = (intervals.min() ?? .zero) * Self.intervalLimit
-    isUnderWay = volumes.contains { setup.volumes.transfers[$0.fullName] != nil }
-    let offering = volumes.compactMap { setup.volumes.offeringNode(of: $0.fullName) }.first
-    offeringNode = offering.map { facts.cluster.name(of: $0) }
+    let ends = volumes.compactMap { setup.volumes.placements[$0.fullName] }
+    failure =
+      ends.filter { $0.index > outage?.index ?? .max && !$0.value.problem.isEmpty }
+      .max { $0.index < $1.index }?.value.problem
     arrival = facts.arrival(of: volumes)
     // `requirePlace` reports why there are none.
     let able = (try? facts.check(volumes.map(\.claim)))?.targets(except: member.name) ?? []
@@ -91,6 +103,7 @@ package struct AutomaticRestore: Sendable {
     } catch {
       obstacle = error
     }
+    let isUnderWay = volumes.contains { setup.volumes.transfers[$0.fullName] != nil }
     guard let outage, !isUnderWay else { return }
     if let obstacle {
       step = .hold(obstacle)

@@ -19,6 +19,7 @@ import Basics
 import ControllerKit
 import KubernetesObjects
 import Membership
+import PlainText
 import Projections
 
 /// Carries out the moves and restores of volumes that the log has.
@@ -32,11 +33,15 @@ struct TransferController: Controller {
     /// The UIDs of the pods that had a node when the label was gone, by the index of that step.
     var users: [UInt64: Set<String>] = [:]
     var firstSeen: Instant?
+    var offerSeen: Instant?
   }
 
   /// The time for a command to append all transfers of a group, and for the cache to show a new
   /// claim.
   private static let gatheringLimit = Duration.seconds(20)
+  /// A pod keeps the scheduler's verdict from before its volume arrived for some seconds, and other
+  /// pods may have to end for it.
+  private static let schedulingLimit = Duration.seconds(60)
 
   let name = "volume-transfers"
   /// By the index of the transfer.
@@ -152,8 +157,33 @@ struct TransferController: Controller {
       return groupProgress.fail(
         isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
     }
+    if groupProgress.offer != nil { return heedScheduler(last, groupProgress, &pass) }
     if groupProgress.stage == .stopping, !arePodsGone(&pass) { return }
-    if pass.situation.isLeading, groupProgress.offer == nil { groupProgress.runStage(&pass) }
+    if pass.situation.isLeading { groupProgress.runStage(&pass) }
+  }
+
+  /// Withdraws an offer that the scheduler refuses, unless its node is the last to get a try.
+  private mutating func heedScheduler(
+    _ transfer: Transfer, _ group: TransferGroupProgress, _ pass: inout ControllerPass
+  ) {
+    let offerSeen = progress[transfer.index]?.offerSeen ?? pass.now
+    progress[transfer.index]?.offerSeen = offerSeen
+    guard pass.hasPassed(offerSeen + Self.schedulingLimit) else { return }
+    let restores = pass.situation.objects.automaticRestores(
+      in: pass.cluster, at: pass.situation.wallTime)
+    guard let restore = restores.first(where: { $0.claims.contains(transfer.value.claim) }),
+      case .refused(let pod, let reason) = restore.arrival
+    else { return }
+    let node = pass.cluster.name(of: transfer.value.to)
+    let refusal = VolumeEvent.recordable("the scheduler does not place \(pod) there (\(reason))")
+    guard restore.targets(after: node).isEmpty else { return group.fail(refusal, &pass) }
+    let claims = restore.claims.joined(separator: " ")
+    pass.alerts.append(
+      Alert(
+        "volume-node", of: pod,
+        text: "muster has restored \(shortList(restore.claims)) on \(node), but \(refusal)",
+        fix: "remove that cause, bring \(restore.member.name) back, or choose another node: muster "
+          + "volume move --cancel \(claims) && muster volume restore \(claims) --node NODE"))
   }
 
   // MARK: One transfer
@@ -162,12 +192,7 @@ struct TransferController: Controller {
   private func hasStartedPod(on transfer: VolumeTransfer, _ pass: inout ControllerPass) -> Bool? {
     guard let pods = pass.list(ObjectQuery<Pod>(namespace: transfer.namespace)) else { return nil }
     let target = pass.cluster.name(of: transfer.to)
-    // An older pod may have finished there before the volume left that node.
-    let saved = pass.cluster.setup.newestBackup(of: transfer.volume)?.time.rfc3339 ?? ""
-    return pods.contains { pod in
-      pod.spec.nodeName == target && pod.claims.contains(transfer.claim) && pod.hasStarted
-        && (!pod.hasFinished || pod.metadata.creationTimestamp >= saved)
-    }
+    return pods.contains { $0.hasRun(with: transfer.claim, on: target) }
   }
 
   private func end(_ transfer: Transfer, because problem: String?, _ pass: inout ControllerPass) {
@@ -222,7 +247,9 @@ struct TransferController: Controller {
     }
     let target = pass.cluster.name(of: transfer.value.to)
     let pods = all.filter { pod in
-      pod.uses(claim.fullName) && !(volume?.isLost == true && pod.onlyWaits(on: target))
+      // A pod that has finished there earlier would count as the first one on the restored data.
+      if transfer.value.outage != nil, pod.hasRun(with: claim.fullName, on: target) { return true }
+      return pod.uses(claim.fullName) && !(volume?.isLost == true && pod.onlyWaits(on: target))
     }
     for pod in pods {
       let action = "delete the pod \(pod.fullName), whose volume moves"
@@ -270,6 +297,11 @@ extension Pod {
   /// Returns whether it has a node, and may have mounted a claim there.
   func uses(_ claim: String) -> Bool {
     !spec.nodeName.isEmpty && !hasFinished && claims.contains(claim)
+  }
+
+  /// Returns whether it runs with a claim on a node, or has done so.
+  fileprivate func hasRun(with claim: String, on node: String) -> Bool {
+    spec.nodeName == node && hasStarted && claims.contains(claim)
   }
 
   /// Returns whether it may stay while its lost volume comes back on a node. Nothing would make it

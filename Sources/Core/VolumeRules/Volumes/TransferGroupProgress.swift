@@ -70,9 +70,12 @@ struct TransferGroupProgress {
       isDone = false
       if let problem, stage != .installing { return fail(problem, &pass) }
     }
-    let isAutomatic = transfers.contains { $0.outage != nil }
+    // A leader of release 0.7.0 would give an offer up even after a pod has started on it.
+    let offers =
+      transfers.contains { $0.outage != nil }
+      && !pass.cluster.controlPlane.contains { $0.record.reported.precedes("0.8.0") }
     let next: TransferStage =
-      stage == .copying ? .stopping : stage == .stopping || isAutomatic ? .installing : .arrived
+      stage == .copying ? .stopping : stage == .stopping || offers ? .installing : .arrived
     if isDone { step(to: next, &pass) }
   }
 

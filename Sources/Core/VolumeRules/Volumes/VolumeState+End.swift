@@ -53,6 +53,7 @@ extension VolumeState {
     ])
     var text = problem ?? ""
     if let original = transfer.value.original { text = VolumeTransfer.naming(original, in: text) }
+    if problem != nil, transfer.value.outage != nil { text = VolumePlacement.mark(target) + text }
     var placement = VolumePlacement(
       volume: volume, node: node, after: transfer.index, formerNodes: former.sorted(),
       problem: VolumeEvent.recordable(text))
@@ -60,6 +61,12 @@ extension VolumeState {
       problem == nil && (transfer.value.isRestore || transfer.value.origin == .alreadyThere)
     return .placed(placement)
   }
+}
+
+extension VolumePlacement {
+  /// Returns how the problem of an automatic restore begins. From that, each leader knows which
+  /// node has had the last try.
+  static func mark(_ node: String) -> String { "the restore on \(node) is given up: " }
 }
 
 extension VolumeTransfer {

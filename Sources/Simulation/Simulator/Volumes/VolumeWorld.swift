@@ -124,7 +124,7 @@ package final class VolumeWorld {
       let record = NodeRecord(
         id: machine.id, name: machine.name, role: isServer ? .controlPlane : .worker,
         endpoints: Endpoints(cluster: address), key: Digest(words: [1, 0, 0, machine.id.rawValue]),
-        failureDomain: "1", version: "0.7.0+\(isServer ? "kubernetes" : "kubelet").1.34.3")
+        failureDomain: "1", version: "0.8.0+\(isServer ? "kubernetes" : "kubelet").1.34.3")
       return Member(record: record, joined: wallTime, joinIndex: 0, endpointIndex: 0)
     }
     var setup = KubernetesSetup()
