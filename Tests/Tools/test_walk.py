@@ -10,7 +10,7 @@ sys.path += [str(ROOT / "tools/lab"), str(ROOT / "Tests/EndToEnd")]
 from support.walk import laws  # noqa: E402
 from support.walk.advice import GROUPS, READING, Advice, advice_in  # noqa: E402
 from support.walk.all_steps import STEPS  # noqa: E402
-from support.walk.laws import Answer, Line, Report  # noqa: E402
+from support.walk.laws import Answer, Harm, Line, Message, Report  # noqa: E402
 
 
 class CommandTests(unittest.TestCase):
@@ -55,6 +55,36 @@ class AdviceTests(unittest.TestCase):
             "next: muster role n2 control-plane: three control-plane nodes make it highly available",
         ]:
             self.assertEqual(advice_in(text, "n1"), [])
+
+
+class OwnerTests(unittest.TestCase):
+    ALARM = Message(10, "open", "muster: a server less: n2 is out of contact")
+    ALL_CLEAR = Message(20, "ended", "muster: all trouble is over (it was: n2 did not respond)")
+
+    def test_an_alarm_names_the_machine_and_is_not_taken_back(self):
+        self.assertIsNone(laws.missing_alarm([self.ALL_CLEAR, self.ALARM], "n2"))
+        self.assertIsNone(laws.missing_alarm([self.ALARM]))
+        self.assertTrue(laws.missing_alarm([self.ALARM], "n3"))
+        self.assertTrue(laws.missing_alarm([self.ALARM, self.ALL_CLEAR]))
+        self.assertTrue(laws.missing_alarm([]))
+
+    def test_pings_stop_with_the_writes(self):
+        self.assertIsNone(laws.late_ping([100], Harm(0)))
+        self.assertIsNone(laws.late_ping([130], Harm(0, "n2")))
+        self.assertTrue(laws.late_ping([130], Harm(0)))
+
+    def test_the_all_clear_comes_last(self):
+        self.assertTrue(laws.is_cleared([self.ALARM, self.ALL_CLEAR], since=0))
+        self.assertFalse(laws.is_cleared([self.ALARM, self.ALL_CLEAR], since=30))
+        self.assertFalse(laws.is_cleared([self.ALL_CLEAR, self.ALARM], since=0))
+        self.assertFalse(laws.is_cleared([], since=0))
+
+    def test_the_past_knows_the_machine(self):
+        status = {"quorumHeld": True, "troubles": [{"node": "n2"}]}
+        self.assertFalse(laws.calls_well(status, Harm(0, "n2")))
+        self.assertTrue(laws.calls_well(status, Harm(0, "n3")))
+        self.assertTrue(laws.calls_well({"quorumHeld": True, "troubles": []}, Harm(0)))
+        self.assertFalse(laws.calls_well({"quorumHeld": False, "troubles": []}, Harm(0)))
 
 
 class LawTests(unittest.TestCase):

@@ -9,6 +9,8 @@ After each step, the operator types what muster advises, and this must hold:
   - After a flush or a reload of the firewalls, requests fail for at most 60 s.
   - If it does not work, `muster health` fails within 30 s and names the cause.
   - The advice leads to a healthy cluster, and after --wait-available a node can be lost.
+  - Once a machine has been away for two minutes, `muster health` fails, an alarm has come, and `status --at` will not
+    call that time well. If no write has succeeded for as long, the pings have stopped. An all-clear follows the repair.
 """
 
 import time
@@ -79,3 +81,6 @@ def test_random_walk(seed: int, package: Path, console: Console, pytestconfig: p
         raise
     finally:
         world.customer.stop()
+        world.owner.stop()
+        tests = ", ".join(f"{what}: {count}" for what, count in sorted(world.owner.tests.items()))
+        print(f"seed {seed}: {len(world.owner.phone.messages)} messages. Tests of the owner's law: {tests or 'none'}")

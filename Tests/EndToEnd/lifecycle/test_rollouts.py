@@ -2,6 +2,7 @@
 
 import os
 import re
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -9,7 +10,8 @@ import mirror
 import pytest
 from cluster import FULL, PAIR, Cluster, objects
 from machines import binaries, wait_until
-from support.checks import expect
+from support import receiver
+from support.checks import expect, require
 from support.rollouts import kill_leader_at_each_step, reboot_all, requests
 
 
@@ -75,7 +77,18 @@ def test_drain(cluster: Cluster) -> None:
 
 @pytest.mark.shape(FULL)
 def test_reboot(cluster: Cluster) -> None:
-    """All machines reboot, each once, and never two at a time."""
-    reboot_all(cluster)
-    require_uncordoned(cluster)
-    cluster.wait_until_whole(cluster.machines[0])
+    """All machines reboot, each once, and never two at a time. The owner gets no message."""
+    server, phone = cluster.machines[0], receiver.Receiver()
+    try:
+        cluster.type(server, f"muster set {receiver.SETTINGS}")
+        reboot_all(cluster)
+        require_uncordoned(cluster)
+        cluster.wait_until_whole(server)
+        whole = time.monotonic()
+        # By then, a message about the last reboot would have come.
+        wait_until("a ping after a minute", lambda: phone.pings[-1] > whole + 60, pause=1)
+        titles = [message.title for message in phone.messages]
+        require(f"no message has come: {titles}", not titles)
+        cluster.type(server, "muster unset notify.to notify.ping")
+    finally:
+        phone.stop()

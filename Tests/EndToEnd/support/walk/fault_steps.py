@@ -4,7 +4,7 @@ import json
 
 from machines import DESK, PATIENCE, LabError, Machine, wait_until
 
-from support.walk import laws
+from support.walk import laws, owner
 from support.walk.change_steps import any_setting
 from support.walk.console import KILLED, ask
 from support.walk.deck import step
@@ -25,6 +25,7 @@ def victim(world: World) -> Machine:
 def lose(world: World, machine: Machine) -> None:
     world.expect_outage(machine.name)
     world.away.add(machine)
+    world.owner.lose(machine)
 
 
 def can_lose_server(world: World) -> bool:
@@ -47,6 +48,33 @@ def power_cut(world: World) -> None:
     world.spread_web()
     cut_power(world, victim(world))
     world.endure(world.random.choice(DURATIONS))
+    world.away.clear()
+
+
+@step()
+def long_power_cut(world: World) -> None:
+    """A machine is off for so long that the owner must hear of it."""
+    lose(world, machine := world.random.choice(world.members()))
+    machine.power_off()
+    world.endure(owner.LIMIT + 30)
+    world.away.clear()
+
+
+@step(needs=can_lose_server)
+def long_outage(world: World) -> None:
+    """A voter's cable is out, and then all others but one server lose power. The pings must stop."""
+    survivor = world.random.choice(world.servers)
+    unplugged, *others = (each for each in world.voters if each is not survivor)
+    lose(world, unplugged)
+    unplugged.unplug()
+    world.endure(world.random.choice(DURATIONS))
+    for machine in others:
+        lose(world, machine)
+        machine.power_off()
+    world.cause = ""
+    # A ping is due each minute.
+    world.endure(owner.LIMIT + 75)
+    unplugged.plug()
     world.away.clear()
 
 

@@ -5,6 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 # The seconds in which `health` must notice that the application does not work.
 NOTICE_LIMIT = 30
@@ -18,6 +19,8 @@ GAP_LIMIT = 60
 # The seconds for which requests to two replicas may fail: after a power cut, and after a write to a firewall.
 POWER_CUT_LIMIT = 15
 RELOAD_LIMIT = 60
+# The seconds of a fault after which the owner must know of it.
+SUFFERING_LIMIT = 120
 
 
 class Violation(Exception):
@@ -48,6 +51,32 @@ class Report:
     time: float
     # The conditions that fail; empty if it passed.
     failures: str
+
+
+@dataclass(frozen=True)
+class Message:
+    """What the owner's phone shows."""
+
+    time: float
+    state: str
+    title: str
+    text: str = ""
+
+    @property
+    def is_all_clear(self) -> bool:
+        return "all trouble is over" in self.title
+
+
+@dataclass(frozen=True)
+class Harm:
+    """What the owner suffers from."""
+
+    since: float
+    # The machine that is away; empty if no write succeeds.
+    machine: str = ""
+
+    def __str__(self) -> str:
+        return self.machine or "a write"
 
 
 def broken_since(answers: Sequence[Answer]) -> float | None:
@@ -112,3 +141,27 @@ def unnoticed_outage(
     if not any(re.search(cause, report.failures) for report in during):
         return f"the application did not work for {limit} s, and health did not name {cause}"
     return None
+
+
+def missing_alarm(messages: Sequence[Message], machine: str = "") -> str | None:
+    """An alarm since the last all-clear must name the machine, if one is given."""
+    recent = itertools.takewhile(lambda message: not message.is_all_clear, reversed(messages))
+    alarms = [message for message in recent if message.state != "ended"]
+    if any(machine in alarm.title + alarm.text for alarm in alarms):
+        return None
+    return f"no alarm tells of that; the last messages are {[message.title for message in messages[-3:]]}"
+
+
+def late_ping(pings: Sequence[float], harm: Harm, limit: int = SUFFERING_LIMIT) -> str | None:
+    """Pings go on without a machine, but not without writes."""
+    return "the pings go on" if not harm.machine and any(ping > harm.since + limit for ping in pings) else None
+
+
+def is_cleared(messages: Sequence[Message], since: float) -> bool:
+    """Whether the last message is an all-clear that came after that moment."""
+    return bool(messages) and messages[-1].is_all_clear and messages[-1].time > since
+
+
+def calls_well(status: dict[str, Any], harm: Harm) -> bool:
+    """`status` is the JSON of `muster status --at`, in which an unknown moment has no quorum."""
+    return status["quorumHeld"] and not any(harm.machine in trouble["node"] for trouble in status["troubles"])

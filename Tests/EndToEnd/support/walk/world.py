@@ -11,12 +11,14 @@ import mirror
 from cluster import Object, ready_condition
 from machines import DESK, JUDGES_SECONDS, PATIENCE, LabError, Machine
 
+from support import receiver
 from support.walk import laws
 from support.walk.advice import Advice, advice_in
 from support.walk.console import Console, Result, ask
 from support.walk.customer import ADDRESS, INGRESS, Customer, signatures
 from support.walk.customer import PATIENCE as REQUEST_LIMIT
 from support.walk.laws import Report, Violation
+from support.walk.owner import Owner
 
 APPLICATION = Path(__file__).with_name("shop.yaml").read_text()
 REFUSED = (3, 6)
@@ -40,6 +42,7 @@ class World:
         # The members that a fault keeps out of reach.
         self.away: set[Machine] = set()
         self.customer = Customer()
+        self.owner = Owner(lambda: self.servers)
         self.begin_step()
 
     def begin_step(self) -> None:
@@ -141,6 +144,7 @@ class World:
         self.type(first, f"muster set registry.docker.io=http://{DESK}:5000 load-balancer-pool={ADDRESS}-{INGRESS}")
         if self.proxy_mode != "iptables":
             self.type(first, f"muster set kube-proxy.proxy-mode={self.proxy_mode}")
+        self.type(first, f"muster set {receiver.SETTINGS}")
         self.roles[first] = "control-plane"
         self.deploy()
 
@@ -168,6 +172,7 @@ class World:
         for machine in self.members():
             if not machine.pid and machine not in self.away:
                 machine.boot()
+        self.owner.look(self.away, self.members(), self.voters)
         since = self.customer.broken_since()
         reachable = [each for each in self.servers + self.members() if each not in self.away]
         if since is None or not reachable:
@@ -265,6 +270,8 @@ class World:
             command = "muster status; muster kubectl get pods,nodes,endpointslices --output wide --request-timeout 5s"
             command += "; muster kubectl get events --request-timeout 5s | tail -n 20"
             self.console.show(f"{machine.name}$ {command}\n{ask(machine, command).text}")
+        for message in self.owner.phone.messages:
+            self.console.show(f"{message.time - self.start:.1f} s into the step: {message.title}")
         for part, answers in self.customer.answers.items():
             for answer in answers:
                 if answer.error and answer.time >= self.start:
@@ -289,3 +296,4 @@ class World:
             self.console.show(f"{len(failed)} of {len(guarded)} guarded requests to web failed{when}")
         if any(violations):
             raise Violation("; ".join(filter(None, violations)))
+        self.owner.judge(self.server())
