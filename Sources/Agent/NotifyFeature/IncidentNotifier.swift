@@ -26,6 +26,9 @@ struct IncidentNotifier: Keeper {
   private var adopted: UInt64 = 0
   /// Whether a message was delivered that the log does not have yet.
   private var owesRecord = false
+  private var lastRecord: DeliveryRecord?
+  /// A message that some receivers still lack. It is recorded, so only this server repeats it.
+  private var unfinished: OwnerMessage.News?
   /// Nil while this server has a quorum.
   private var lacksQuorumSince: Timestamp?
   private var nextReminder = Instant.zero
@@ -71,16 +74,22 @@ struct IncidentNotifier: Keeper {
     }
     let recorded = cluster.setup.deliveries[channel.kind].flatMap { $0.index > adopted ? $0 : nil }
     adopted = recorded?.index ?? adopted
+    // Another server has sent a newer message.
+    if let recorded, recorded.value != lastRecord { unfinished = nil }
     queue.observe(concerns, (try? incidents.get()) ?? [], record: recorded?.value, at: now)
 
     if let news = queue.next(at: now, rank: view.rank) {
       await send(news, in: cluster)
+    } else if let unfinished {
+      if backoff.allowsAttempt(at: now) { _ = await deliver(unfinished, in: cluster) }
     } else {
       await remind(in: cluster, isOnDuty: view.rank == 0 || lacksQuorumSince != nil)
     }
     survey.note(hasSent: queue.hasToldOfQuorum, through: channel.kind)
     if owesRecord, lacksQuorumSince == nil {
-      try await agent.append(.notified(queue.record(of: channel.kind)), actor: agent.file.name)
+      let record = queue.record(of: channel.kind)
+      lastRecord = record
+      try await agent.append(.notified(record), actor: agent.file.name)
       owesRecord = false
     }
     _ = try incidents.get()
@@ -97,6 +106,7 @@ struct IncidentNotifier: Keeper {
     queue = MessageQueue(after: start?.index ?? 0)
     adopted = start.flatMap { $0.voidsEarlierRecords ? $0.index : nil } ?? 0
     owesRecord = false
+    unfinished = nil
     backoff = DeliveryBackoff()
   }
 
@@ -139,14 +149,16 @@ struct IncidentNotifier: Keeper {
     if await deliver(news, in: cluster) { nextReminder = now + Self.minute }
   }
 
-  /// Returns whether the message was accepted. `backoff` has the reason if it was not.
+  /// Returns whether any receiver has accepted it. `backoff` has the reason unless all have.
   private mutating func deliver(_ news: OwnerMessage.News, in cluster: Cluster) async -> Bool {
     let message = OwnerMessage(news, from: agent, name: cluster.setup[\.clusterName])
     do { try await channel.deliver(message) } catch {
       if backoff.reason == nil { agent.logger.warning("cannot \(duty): \(error)") }
       backoff.note(error, at: now)
-      return false
+      if error is PartialDelivery { unfinished = news }
+      return error is PartialDelivery
     }
+    unfinished = nil
     backoff = DeliveryBackoff()
     let isReminder = news.state == .open && news.new.isEmpty
     if !isReminder { agent.logger.info("\(condition.name): delivered \"\(message.title)\"") }

@@ -3,6 +3,13 @@ import Membership
 package import PlainText
 import Projections
 
+/// The failure of a message that has reached some of its receivers.
+package struct PartialDelivery: Error, CustomStringConvertible {
+  package let description: String
+
+  package init(_ description: String) { self.description = description }
+}
+
 /// A message to the cluster's owner, who reads it on a phone.
 package struct OwnerMessage: Equatable, Sendable {
   /// The frozen names of the kinds of message.

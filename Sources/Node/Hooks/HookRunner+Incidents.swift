@@ -16,7 +16,7 @@ struct IncidentRun {
   /// The programs that have succeeded. A retry does not run them again.
   var done: Set<String> = []
   /// Nil until the loop has run the programs.
-  var result: Result<Void, Failure>?
+  var result: Result<Void, any Error>?
 }
 
 extension HookRunner {
@@ -24,6 +24,7 @@ extension HookRunner {
   package var startIndex: UInt64? { state.withLock { $0.ledger?.since } }
 
   /// Runs the hook `incident`, and throws unless all programs succeed.
+  /// - Throws: `PartialDelivery` if some have.
   package func runIncidentHook(_ message: OwnerMessage) async throws {
     state.withLock { state in
       guard let trigger = state.context?.trigger(for: message) else { return }
@@ -62,7 +63,11 @@ extension HookRunner {
       case .stopped: return
       }
     }
-    run.result = problem.map { .failure(Failure($0)) } ?? .success(())
+    run.result = Result { [done = run.done] in
+      guard let problem else { return }
+      if done.isEmpty { throw Failure(problem) }
+      throw PartialDelivery(problem)
+    }
     state.withLock { if $0.incident?.trigger == run.trigger { $0.incident = run } }
   }
 }

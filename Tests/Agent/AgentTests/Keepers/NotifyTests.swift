@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Membership
 import NodeKit
+import Notifications
 import NotifyFeature
 import Platform
 import Testing
@@ -79,6 +80,26 @@ struct NotifyTests {
       node.set("notify.to", url: Self.url + "2", at: 1000)
       await second.pass(.seconds(40))
       #expect(attempts(node) == 2, "a new receiver gets the open incident")
+    }
+  }
+
+  @Test("A message that some hooks have taken is recorded, and only its sender repeats the rest")
+  func partialHook() async throws {
+    try await FakeNode.with { node in
+      func runs() -> Int { node.machine.calls.value.count { $0.name == "hook open" } }
+      node.setIncident(hasEnded: false)
+      node.owner.withLock { ($0.hooksStart, $0.hookError) = (1, PartialDelivery("20-sms failed")) }
+      let sender = bench(node)
+      await sender.pass(.seconds(200))
+      #expect(node.setup.value.deliveries[.hook]?.value.open == [10])
+      #expect(runs() > 2 && sender.alerts.count == 1)
+
+      let before = runs()
+      await bench(node).pass(.seconds(300))
+      #expect(runs() == before, "another server leaves it alone")
+      node.owner.withLock { $0.hookError = nil }
+      await sender.pass(.seconds(300))
+      #expect(runs() == before + 1 && sender.alerts == [])
     }
   }
 

@@ -12,6 +12,8 @@ struct FakeOwner {
   var hasQuorum = true
   var isLeading = true
   var hooksStart: UInt64?
+  /// The error with which the hook ends after its work.
+  var hookError: (any Error)?
   var files: [Digest: [UInt8]] = [:]
 }
 
@@ -30,6 +32,7 @@ extension FakeNode {
   func makeIncidentFeed() -> any IncidentFeed { Feed(node: self) }
   func runIncidentHook(_ message: OwnerMessage) throws {
     try machine.work("hook \(message.news.state)")
+    if let error = owner.value.hookError { throw error }
   }
 
   /// Gives a setting a URL.
