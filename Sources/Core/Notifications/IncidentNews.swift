@@ -15,7 +15,9 @@ package struct IncidentNews: Equatable, Sendable {
   package var cause: String
   /// Whether the owner should hear of it afterwards, if no message has told of it.
   package var isNotable = true
-  /// Its troubles, by the indexes of their first events.
+  /// The time since its last event.
+  package var age = Duration.zero
+  /// Its troubles, by the indexes of their first events, and of the last that made each worse.
   package var troubles: [UInt64: Trouble.Key] = [:]
   /// The row in the format of `muster incidents -o json`.
   package var row: JSONValue = .null
@@ -31,6 +33,7 @@ package struct IncidentNews: Equatable, Sendable {
     self.init(id: incident.id, impact: incident.impact, cause: incident.cause)
     endIndex = incident.endIndex
     duration = incident.duration(at: now)
+    age = now - incident.lastTime
     isBeginningExact = incident.isBeginningExact
     isNotable =
       duration >= MessageQueue.delay && !incident.isPlanned(at: now)

@@ -4,8 +4,8 @@ package import Membership
 /// Decides which message one channel owes. Every server has one, and they agree through the log.
 ///
 /// An alarm is due when the set of concerns that have lasted gains a member, or one gets worse. The
-/// all-clear is due when the set is empty again. Incidents decide neither: they only add the news
-/// of a trouble that was over before anybody could send.
+/// all-clear is due when the set is empty again. Incidents hold back no alarm. They add the news of
+/// a trouble that was over before anybody could send.
 package struct MessageQueue: Sendable {
   /// How long a concern must last or be gone, and the least time between two messages.
   package static let delay: Duration = .seconds(30)
@@ -13,6 +13,8 @@ package struct MessageQueue: Sendable {
   /// A concern that the owner knows of.
   private struct Told: Sendable {
     var concern: Concern
+    /// The event that has the state which the owner knows.
+    var revision: UInt64
     var lastSeen: Instant
   }
 
@@ -23,6 +25,8 @@ package struct MessageQueue: Sendable {
   private var isAlarmed = false
   /// The ids of the incidents that have had a concern which the owner knows of.
   private var toldIncidents: Set<UInt64> = []
+  /// What the last record names, and is no concern. An incident with such an id may still be open.
+  private var inherited: Set<UInt64> = []
   private var lastMessage: Instant?
 
   private var concerns: [Concern] = []
@@ -45,8 +49,8 @@ package struct MessageQueue: Sendable {
   /// Returns what the log should keep of the deliveries.
   package func record(of channel: DeliveryRecord.Channel) -> DeliveryRecord {
     // A lost quorum is recorded only afterwards, and perhaps when this server has forgotten it.
-    let open = told.isEmpty && isAlarmed ? [0] : told.values.map(\.concern.index).sorted()
-    return DeliveryRecord(channel, through: through, open: open)
+    let open = Set(told.values.flatMap { [$0.concern.index, $0.revision] }).sorted()
+    return DeliveryRecord(channel, through: through, open: open.isEmpty && isAlarmed ? [0] : open)
   }
 
   /// Takes the present concerns, and the incidents that are open or have ended after `horizon`.
@@ -55,8 +59,11 @@ package struct MessageQueue: Sendable {
     _ current: [Concern], _ rows: [IncidentNews], record: DeliveryRecord? = nil, at now: Instant
   ) {
     concerns = current
-    if let record { adopt(record, at: now) }
+    // An end that is old when it is first seen was no news to the release that ran then.
+    let old = rows.filter { $0.age >= TroubleState.window && seenEnds[$0.id] == nil }
+    through = max(through, record?.through ?? 0, old.compactMap(\.endIndex).max() ?? 0)
     incidents = rows.filter { $0.endIndex ?? .max > through }
+    if let record { adopt(record, at: now) }
     seen = Self.firstSeen(concerns.filter { !$0.isExcused }.map(\.trouble.key), seen, at: now)
     seenEnds = Self.firstSeen(ended.map(\.id), seenEnds, at: now)
     for incident in incidents
@@ -96,9 +103,7 @@ package struct MessageQueue: Sendable {
 
   /// Notes that the receiver has accepted the message of `next`.
   package mutating func noteDelivery(of news: OwnerMessage.News, at now: Instant) {
-    for concern in news.state == .ended ? [] : news.open {
-      told[concern.trouble.key] = Told(concern: concern, lastSeen: now)
-    }
+    for concern in news.state == .ended ? [] : news.open { noteTold(concern, at: now) }
     if news.state != .noQuorum { forgetEnded() }
     isAlarmed = !told.isEmpty
     lastMessage = now
@@ -106,18 +111,35 @@ package struct MessageQueue: Sendable {
   }
 
   private mutating func adopt(_ record: DeliveryRecord, at now: Instant) {
-    through = max(through, record.through)
-    isAlarmed = !record.open.isEmpty
-    if !isAlarmed { told = [:] }
-    for concern in concerns where record.open.contains(concern.index) {
-      told[concern.trouble.key] = Told(concern: concern, lastSeen: now)
+    // A leader of release 0.7.0 records only the incidents that it has announced itself.
+    if record.open.isEmpty {
+      told = told.filter { _, entry in concerns.contains { $0.index == entry.concern.index } }
+    }
+    isAlarmed = !record.open.isEmpty || !told.isEmpty
+    inherited = Set(record.open).subtracting(concerns.map(\.index))
+    for var concern in concerns where record.open.contains(concern.index) {
+      // It has got worse since that message.
+      if !record.open.contains(revision(of: concern)) { concern.trouble.fitness = nil }
+      noteTold(concern, at: now)
     }
     if record.open.contains(0), !hasToldOfQuorum {
       let trouble = Trouble(Concern.noQuorum, cause: "", since: .epoch)
-      told[trouble.key] = Told(concern: Concern(trouble, at: 0, impact: .quorum), lastSeen: now)
+      noteTold(Concern(trouble, at: 0, impact: .quorum), at: now)
     }
     lastMessage = now
     dueSince = nil
+  }
+
+  private mutating func noteTold(_ concern: Concern, at now: Instant) {
+    told[concern.trouble.key] = Told(
+      concern: concern, revision: revision(of: concern), lastSeen: now)
+  }
+
+  /// Returns the newest event that has begun a concern, or made its server's fitness worse.
+  private func revision(of concern: Concern) -> UInt64 {
+    guard concern.trouble.fitness != nil else { return concern.index }
+    let events = incidents.flatMap(\.troubles).filter { $0.value == concern.trouble.key }
+    return events.map(\.key).reduce(concern.index, max)
   }
 
   private func due(at now: Instant) -> OwnerMessage.News? {
@@ -131,7 +153,8 @@ package struct MessageQueue: Sendable {
     }
     if !lasting.isEmpty { return news(.open, new: new) }
     var news = news(.ended, new: [])
-    if isAlarmed, told.isEmpty, news.open.isEmpty { return news }
+    let goesOn = incidents.contains { $0.endIndex == nil && inherited.contains($0.id) }
+    if isAlarmed, told.isEmpty, news.open.isEmpty, !goesOn { return news }
     news.isAllClear = !isAlarmed && news.open.isEmpty
     let hasSettled = news.missed.contains { seenEnds[$0].map { now - $0 >= Self.delay } == true }
     return hasSettled && new.isEmpty ? news : nil

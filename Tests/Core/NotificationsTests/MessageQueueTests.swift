@@ -27,10 +27,12 @@ extension IncidentNews {
 private struct Servers {
   var queues = Array(repeating: MessageQueue(after: 5), count: 3)
   /// The servers that cannot reach the receiver.
-  var cutOff: Set<Int> = []
+  var cutOff: Set<Int>
   private(set) var second = 0
-  private var records: [DeliveryRecord] = []
+  var records: [DeliveryRecord] = []
   private var adopted = [0, 0, 0]
+
+  init(cutOff: Set<Int> = []) { self.cutOff = cutOff }
 
   mutating func restart(_ server: Int) {
     queues[server] = MessageQueue(after: 5)
@@ -141,5 +143,55 @@ struct MessageQueueTests {
     #expect(servers.pass(600, [.sample(10)], [.sample(10)]) == [])
     if let restarted { servers.restart(restarted) }
     #expect(servers.pass(600, [], [.sample(10, endIndex: 20)]) == ["ended"])
+  }
+
+  @Test("A trouble that got worse after its message is told once, whichever servers restart")
+  func worseAfterRecord() {
+    let (slow, dead) = (Concern.sample(10, fitness: .slow), Concern.sample(10, fitness: .silent))
+    var incident = IncidentNews.sample(10)
+    incident.troubles[15] = dead.trouble.key
+    for restarted in [[], [0], [0, 1, 2]] {
+      var servers = Servers()
+      #expect(servers.pass(35, [slow], [.sample(10)]) == ["open 10"])
+      for server in restarted { servers.restart(server) }
+      #expect(servers.pass(600, [dead], [incident]) == ["open 10"])
+      for server in restarted { servers.restart(server) }
+      #expect(servers.pass(600, [dead], [incident]) == [])
+    }
+  }
+
+  @Test("An incident that release 0.7.0 has announced gets no all-clear before its end")
+  func inheritedIncident() {
+    var servers = Servers()
+    var rest = Concern.sample(11)
+    rest.isExcused = true
+    var incident = IncidentNews.sample(10)
+    incident.troubles[11] = rest.trouble.key
+    servers.records = [DeliveryRecord(.url, through: 5, open: [10])]
+    #expect(servers.pass(600, [rest], [incident]) == [])
+    incident.endIndex = 20
+    #expect(servers.pass(600, [], [incident]) == ["ended"])
+  }
+
+  @Test("An old incident that release 0.7.0 has left out gives no message after the upgrade")
+  func oldIncident() {
+    var incident = IncidentNews.sample(10, endIndex: 20)
+    incident.age = .seconds(86_400)
+    var upgraded = Servers()
+    #expect(upgraded.pass(600, [], [incident]) == [])
+
+    var waiting = Servers(cutOff: [0, 1, 2])
+    #expect(waiting.pass(600, [], [.sample(10, endIndex: 20)]) == [])
+    waiting.cutOff = []
+    #expect(waiting.pass(600, [], [incident]) == ["ended"], "it has only waited for the receiver")
+  }
+
+  @Test("A leader of release 0.7.0 does not make another server repeat its alarm")
+  func olderLeader() {
+    var servers = Servers(cutOff: [0])
+    #expect(servers.pass(100, [.sample(11)]) == ["open 11"])
+    servers.records.append(DeliveryRecord(.url, through: 20))
+    #expect(servers.pass(600, [.sample(11)]) == [])
+    #expect(servers.pass(600) == ["ended"])
   }
 }

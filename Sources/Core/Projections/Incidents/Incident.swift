@@ -34,7 +34,7 @@ package struct Incident: Hashable, Sendable, Identifiable {
   var absentVoters: [String: UInt64] = [:]
   /// The newest event that added or ended a sign.
   var lastIndex: UInt64
-  var lastTime: Timestamp
+  package var lastTime: Timestamp
 
   init(_ sign: Sign) {
     id = sign.index
@@ -78,12 +78,13 @@ package struct Incident: Hashable, Sendable, Identifiable {
   package func isPlanned(at now: Timestamp) -> Bool {
     guard causes.allSatisfy(\.isPlanned) else { return false }
     guard let end = Self.end(of: causes) else { return true }
-    return signs.allSatisfy { $0.isPlanned || $0.end?.time ?? now <= end + Sign.aftermath }
+    return signs.allSatisfy { $0.isPlanned || $0.end?.time ?? now <= end + Trouble.startTime }
   }
 
-  /// Its troubles, by the indexes of their first events.
+  /// Its troubles, by the indexes of their first events, and of the last that made each worse.
   package var troubles: [UInt64: Trouble] {
-    Dictionary(signs.map { ($0.index, $0.trouble) }) { first, _ in first }
+    let pairs = signs.flatMap { [($0.index, $0.trouble), ($0.worsening ?? $0.index, $0.trouble)] }
+    return Dictionary(pairs) { first, _ in first }
   }
 
   /// What the cluster lacked, the worst first.

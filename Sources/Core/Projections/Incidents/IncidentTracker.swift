@@ -49,7 +49,9 @@ package struct IncidentTracker: Sendable {
     let type = recorded.envelope.event.type
     settled += unsettled.filter { $0.isFinal(at: time) }
     unsettled.removeAll { $0.isFinal(at: time) }
-    if case .trouble(.began(let trouble)) = recorded.envelope.event { update(trouble) }
+    if case .trouble(.began(let trouble)) = recorded.envelope.event {
+      update(trouble, at: recorded.index)
+    }
     if case .trouble(.ended(let note, _)) = recorded.envelope.event,
       note.key.condition == Trouble.clockSetBack
     {
@@ -119,7 +121,7 @@ package struct IncidentTracker: Sendable {
 
   /// Updates the open sign of a trouble. It keeps the worst fitness: a dead server that returns
   /// is behind at last, but that is not the cause.
-  private mutating func update(_ trouble: Trouble) {
+  private mutating func update(_ trouble: Trouble, at index: UInt64) {
     for place in unsettled.indices {
       for (number, sign) in unsettled[place].signs.enumerated()
       where sign.end == nil && sign.type == .troubleBegan && sign.trouble.key == trouble.key {
@@ -127,6 +129,7 @@ package struct IncidentTracker: Sendable {
         kept.isPlanned = trouble.isPlanned
         kept.isSummary = trouble.isSummary
         unsettled[place].signs[number].trouble = kept
+        if kept.fitness != sign.trouble.fitness { unsettled[place].signs[number].worsening = index }
       }
     }
   }

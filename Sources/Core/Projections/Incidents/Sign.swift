@@ -21,6 +21,8 @@ struct Sign: Hashable, Sendable {
   var trouble: Trouble
   /// The first event about it.
   let index: UInt64
+  /// The newest event that found its server in a worse state.
+  var worsening: UInt64?
   let type: EventType
   let recorded: Timestamp
   var end: End?
@@ -82,8 +84,6 @@ struct Sign: Hashable, Sendable {
 extension Sign {
   /// Two failures that begin within this time have one cause, such as a switch or the power.
   private static let simultaneous = Duration.seconds(30)
-  /// For this long, a failure or its end causes new alerts.
-  static let aftermath = Trouble.startTime
 
   /// Returns whether both have the same cause, or one causes the other.
   func isRelated(to other: Sign) -> Bool {
@@ -113,13 +113,13 @@ extension Sign {
   func covers(_ other: Sign) -> Bool {
     guard isNote, let end = end?.time, !other.isAboutBackups else { return false }
     return other.since <= end + Trouble.delay
-      && (end...end + Self.aftermath).contains(other.recorded)
+      && (end...end + Trouble.startTime).contains(other.recorded)
   }
 
   /// Returns whether an alert began while this machine, or the cluster, was starting up again.
   private func isRecovering(with alert: Sign) -> Bool {
     guard kind != .alert, alert.isSideEffect, let end = end?.time,
-      (end...end + Self.aftermath).contains(alert.since)
+      (end...end + Trouble.startTime).contains(alert.since)
     else { return false }
     return kind == .outage || alert.trouble.node == nil || alert.concerns(self)
   }
@@ -137,7 +137,7 @@ extension Sign {
     // Backups run by the clock, and planned work on one machine is no excuse for another one.
     if alert.isAboutBackups { return false }
     if trouble.isPlanned, !alert.trouble.isPlanned, alert.trouble.node != nil { return false }
-    return alert.since <= since + Self.aftermath
+    return alert.since <= since + Trouble.startTime
   }
 
   /// Many alerts have their machine only in their text, like that of a pod that waits for a volume.
