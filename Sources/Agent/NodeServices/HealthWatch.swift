@@ -1,6 +1,5 @@
 import AgentAPI
 import Basics
-import Logging
 import NodeFiles
 import NodeKit
 import NodeRuntime
@@ -14,18 +13,15 @@ final class HealthWatch: NodeService {
   private let directory: DataDirectory
   private let board: ConditionBoard
   private let clock: any ServiceClock
-  private let logger: Logger
   private let failures = Mutex(HealthFailures())
 
   init(
-    _ node: ControlPlane, directory: DataDirectory, board: ConditionBoard, clock: any ServiceClock,
-    logger: Logger
+    _ node: ControlPlane, directory: DataDirectory, board: ConditionBoard, clock: any ServiceClock
   ) {
     self.node = node
     self.directory = directory
     self.board = board
     self.clock = clock
-    self.logger = logger
   }
 
   /// What the log should record.
@@ -37,14 +33,18 @@ final class HealthWatch: NodeService {
         failures.withLock { $0 = HealthFailures() }
         continue
       }
-      do {
-        let answer = try await LocalClient(directory).call(API.health, timeout: .seconds(20))
-        let (cluster, observed) = await node.observed()
-        let known = board.alerts
-        failures.withLock { $0.take(answer.health, cluster, observed.observation, alerts: known) }
-      } catch {
-        logger.debug("the cluster's health is not known: \(error)")
-      }
+      let health = await currentHealth()
+      let (cluster, observed) = await node.observed()
+      let known = board.alerts
+      failures.withLock { $0.take(health, cluster, observed.observation, alerts: known) }
+    }
+  }
+
+  private func currentHealth() async -> Health {
+    do {
+      return try await LocalClient(directory).call(API.health, timeout: .seconds(20)).health
+    } catch {
+      return Health(noAgent: "\(error)")
     }
   }
 }

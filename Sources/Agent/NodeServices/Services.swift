@@ -109,7 +109,7 @@ package struct Services: Sendable {
       $0.proof.cluster == file.cluster ? $0 : nil
     }
     let healthWatch = HealthWatch(
-      node, directory: agent.directory, board: agent.board, clock: clock, logger: agent.logger)
+      node, directory: agent.directory, board: agent.board, clock: clock)
     return [
       MembershipCheck(
         cluster: file.cluster, contact: { (state.timeWithoutLeader, state.hasFlappingLinks) },

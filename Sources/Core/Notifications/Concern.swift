@@ -94,7 +94,7 @@ package struct Concern: Equatable, Sendable {
   private static func impact(of trouble: Trouble, in cluster: Cluster) -> Impact {
     switch trouble.key.condition {
     case Trouble.writes: return .writes
-    case "api": return .api
+    case Trouble.api: return .api
     case Trouble.site: return .site
     case Trouble.worker: return .worker
     case Trouble.server:

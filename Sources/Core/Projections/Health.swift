@@ -71,12 +71,15 @@ package struct Health: Hashable, Sendable {
     package var holds: Bool
     /// What was found, or why the assertion fails.
     package var detail: String
+    /// Its failures one by one, without those of conditions; nil unless it can tell them apart.
+    package var alerts: [Alert]?
 
-    package init(id: String, what: String, holds: Bool, detail: String) {
+    package init(id: String, what: String, holds: Bool, detail: String, alerts: [Alert]? = nil) {
       self.id = id
       self.what = what
       self.holds = holds
       self.detail = detail
+      self.alerts = holds ? nil : alerts
     }
   }
   /// The datastore comes first. Each of the others depends on those before it.
@@ -116,13 +119,16 @@ package struct Health: Hashable, Sendable {
       "suspicion": facts.suspicion,
       "workers": facts.workers,
     ]
+    let alerts = ["applied": facts.laggingReplicas, "workers": facts.laggingWorkers]
     assertions = Self.catalogue.map { id, what in
       let (holds, detail) = found[id] ?? (false, "not looked at")
-      return Assertion(id: id, what: what, holds: holds, detail: detail)
+      return Assertion(id: id, what: what, holds: holds, detail: detail, alerts: alerts[id])
     }
-    if let (holds, detail) = facts.kubernetes {
+    if let (holds, detail, alerts) = facts.kubernetes {
       assertions.append(
-        Assertion(id: "kubernetes", what: "Kubernetes on all nodes", holds: holds, detail: detail))
+        Assertion(
+          id: "kubernetes", what: "Kubernetes on all nodes", holds: holds, detail: detail,
+          alerts: alerts))
     }
   }
 
@@ -183,15 +189,20 @@ extension HealthFacts {
     (true, silent.isEmpty ? detail : "\(detail); without \(joinedList(silent, "and"))")
   }
 
-  fileprivate var applied: (Bool, String) {
-    let newest = replicas.compactMap(\.applied).max() ?? cluster.lastIndex
-    let behind = replicas.compactMap { replica -> String? in
+  private var newest: UInt64 { replicas.compactMap(\.applied).max() ?? cluster.lastIndex }
+
+  fileprivate var laggingReplicas: [Alert] {
+    let behind = replicas.compactMap { replica -> Alert? in
       guard let applied = replica.applied, newest - applied > Health.lagLimit else { return nil }
-      return "\(replica.name) is \(newest - applied) entries behind"
+      return Alert(of: replica.name, "\(replica.name) is \(newest - applied) entries behind")
     }
     let unanswered = replicas.filter { $0.applied == nil && !missingVoters.contains($0.name) }
-      .map { "\($0.name): \($0.problem ?? "it did not answer")" }
-    let problems = unanswered + behind
+      .map { Alert(of: $0.name, "\($0.name): \($0.problem ?? "it did not answer")") }
+    return unanswered + behind
+  }
+
+  fileprivate var applied: (Bool, String) {
+    let problems = laggingReplicas.map(\.text)
     return problems.isEmpty ? holds("index \(newest)") : (false, problems.joined(separator: "; "))
   }
 
@@ -214,12 +225,14 @@ extension HealthFacts {
   }
 
   /// Nil if muster runs no Kubernetes.
-  fileprivate var kubernetes: (Bool, String)? {
+  fileprivate var kubernetes: (Bool, String, [Alert])? {
+    var parts: [Alert] = []
     var problems = alerts.filter { $0.kind == Alert.kubernetes }.map(\.text)
     // After a restore, the node takes a moment to report that it lacks the programs, and later
     // to report their release.
     if problems.isEmpty, cluster.setup.programs != nil, !cluster.runsKubernetes {
-      problems.append("no control-plane node runs Kubernetes yet")
+      parts.append(Alert("no control-plane node runs Kubernetes yet"))
+      problems = parts.map(\.text)
     }
     guard cluster.runsKubernetes || !problems.isEmpty else { return nil }
     let table = NodeTable(cluster, now: cluster.lastTime, observedHealth: observedHealth)
@@ -228,18 +241,29 @@ extension HealthFacts {
     let unreported = unready.filter { !silent.contains($0) }
     if !unreported.isEmpty {
       problems.append("no API server is ready on \(joinedList(unreported, "and"))")
+      parts += unreported.map { Alert(of: $0, "no API server is ready on \($0)") }
     }
     if !reachesAPIAddress, let address = cluster.sharedAPIAddress {
-      problems.append("nothing answers at the api-address \(address)")
+      let alert = Alert(health: Trouble.api, "nothing answers at the api-address \(address)")
+      problems.append(alert.text)
+      parts.append(alert)
     }
     var reachable = table
     reachable.rows.removeAll { silent.contains($0.name) }
     problems += reachable.reasons
-    guard problems.isEmpty else { return (false, problems.joined(separator: "; ")) }
+    for row in reachable.rows {
+      guard let reason = row.reason else { continue }
+      parts.append(
+        row.status == .unknown
+          ? Alert("it is not known which Nodes are Ready: \(reason)")
+          : Alert(of: row.name, "\(row.name) is not Ready: \(reason)"))
+    }
+    guard problems.isEmpty else { return (false, problems.joined(separator: "; "), parts) }
     let nodes = table.rows.filter { !$0.isArbiter && $0.state != .left }
-    return holds(
+    let (_, detail) = holds(
       "\(servers.count - unready.count) of \(counted(servers.count, "API server")) and "
         + "\(nodes.count { $0.status == .ready }) of \(counted(nodes.count, "Node")) ready")
+    return (true, detail, [])
   }
 
   fileprivate var roles: (Bool, String) {
@@ -304,12 +328,12 @@ extension HealthFacts {
     return all.isEmpty ? holds("none") : (false, all.joined(separator: "; "))
   }
 
-  fileprivate var workers: (Bool, String) {
-    let workers = cluster.nodes.filter {
-      $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey
-    }
-    guard !workers.isEmpty else { return (true, "no workers") }
-    let problems = workers.compactMap { worker -> String? in
+  private var ownWorkers: [Member] {
+    cluster.nodes.filter { $0.isActive && !$0.isControlPlane && !$0.record.hasNoNodeKey }
+  }
+
+  fileprivate var laggingWorkers: [Alert] {
+    func problem(of worker: Member) -> String? {
       guard observedHealth.observations[worker.id]?.ready == true else {
         return "\(worker.name) is not in contact"
       }
@@ -319,8 +343,15 @@ extension HealthFacts {
       guard index < cluster.endpointIndex else { return nil }
       return "\(worker.name) has the endpoints of index \(index), not \(cluster.endpointIndex)"
     }
+    return ownWorkers.compactMap { worker in problem(of: worker).map { Alert(of: worker.name, $0) }
+    }
+  }
+
+  fileprivate var workers: (Bool, String) {
+    guard !ownWorkers.isEmpty else { return (true, "no workers") }
+    let problems = laggingWorkers.map(\.text)
     return problems.isEmpty
-      ? (true, "\(counted(workers.count, "worker")) at index \(cluster.endpointIndex)")
+      ? (true, "\(counted(ownWorkers.count, "worker")) at index \(cluster.endpointIndex)")
       : (false, problems.joined(separator: "; "))
   }
 }

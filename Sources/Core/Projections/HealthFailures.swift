@@ -1,7 +1,7 @@
 package import Membership
 
 /// What fails `muster health` and has no other trouble in the log. With these, the log has a
-/// trouble whenever `health` keeps failing.
+/// trouble whenever `health` keeps failing. It knows nothing of planned work: the log's rule does.
 package struct HealthFailures: Sendable {
   /// The time between two looks.
   package static let interval: Duration = .seconds(30)
@@ -10,8 +10,8 @@ package struct HealthFailures: Sendable {
   /// The assertions that no absent node and no other alert makes fail.
   private static let independent = ["history", "clocks", "space"]
 
-  /// For each condition, at how many looks in a row it has failed.
-  private var counts: [String?: Int] = [:]
+  /// At how many looks in a row each has failed.
+  private var counts: [Trouble.Key: Int] = [:]
   /// What the log should record.
   package private(set) var alerts: [Alert] = []
 
@@ -23,46 +23,47 @@ package struct HealthFailures: Sendable {
     _ health: Health, _ cluster: Cluster, _ observation: Observation, alerts known: [Alert]
   ) {
     let open = cluster.troubles.open.map(\.trouble)
-    let failing = health.assertions.filter { !$0.holds }
-    var found = failing.filter { Self.independent.contains($0.id) }.map {
-      Self.alert("health-\($0.id)", $0.detail)
-    }
-    let isAtWork = cluster.apiServers.allSatisfy { server in
-      open.contains { $0.node == server.id && $0.isPlanned }
-    }
-    if !Verdict(cluster, observation).servesAPI, !isAtWork {
-      found.append(Self.alert("api", "no API server of Kubernetes is ready"))
-    } else if !Self.explainsFailure(open, known), cluster.setup.openRollout?.isMoving != true,
-      // Each of the other assertions depends on those before it.
-      let first = failing.first(where: { !Self.independent.contains($0.id) })
-    {
-      found.append(Self.alert("health", "muster health waits for \(first.what): \(first.detail)"))
+    let servesAPI = Verdict(cluster, observation).servesAPI
+    var found =
+      servesAPI ? [] : [Alert(health: Trouble.api, "no API server of Kubernetes is ready")]
+    for assertion in health.assertions where !assertion.holds {
+      let whole = Alert(
+        health: Trouble.health, "muster health waits for \(assertion.what): \(assertion.detail)")
+      if assertion.id == "agent" {
+        // Without an answer, nothing is known to have ended.
+        found += [whole] + alerts.filter { $0.condition != Trouble.api }
+        break
+      } else if Self.independent.contains(assertion.id) {
+        found.append(Alert(health: "health-\(assertion.id)", assertion.detail))
+      } else if let parts = assertion.alerts {
+        guard servesAPI || assertion.id != "kubernetes" else { continue }
+        found += parts.filter { part in !open.contains { $0.isCause(of: part, in: cluster) } }
+      } else if !Self.hasServerTrouble(open, known) {
+        found.append(whole)
+      }
     }
     let before = counts
     counts = [:]
-    for alert in found { counts[alert.condition] = before[alert.condition, default: 0] + 1 }
-    // A new leader must not end what its predecessor has recorded.
-    alerts = found.filter { alert in
-      counts[alert.condition, default: 0] >= Self.looks
-        || open.contains { $0.key.condition == alert.condition }
+    alerts = []
+    for var alert in found where counts[alert.key] == nil {
+      let count = before[alert.key, default: 0] + 1
+      counts[alert.key] = count
+      alert.age = Self.interval * (Self.looks - 1)
+      // A new leader must not end what its predecessor has recorded.
+      if count >= Self.looks || cluster.troubles[alert.key] != nil { alerts.append(alert) }
     }
   }
 
-  private static func explainsFailure(_ open: [Trouble], _ known: [Alert]) -> Bool {
-    let causes = [Trouble.server, Trouble.worker, Trouble.writes, Alert.datastore]
-    return open.contains { $0.isPlanned || causes.contains($0.key.condition) }
-      || known.contains(where: \.failsHealth)
-  }
-
-  private static func alert(_ condition: String, _ text: String) -> Alert {
-    var alert = Alert(ConditionID(stringLiteral: condition), text: text, fix: "muster health")
-    alert.age = interval * (looks - 1)
-    return alert
+  /// The assertions that fail as a whole are all about the servers.
+  private static func hasServerTrouble(_ open: [Trouble], _ known: [Alert]) -> Bool {
+    open.contains { [Trouble.server, Trouble.writes, Alert.datastore].contains($0.key.condition) }
+      || known.contains { !$0.isAboutKubernetes && $0.kind != Alert.predecessor }
   }
 }
 
-extension Alert {
-  fileprivate var failsHealth: Bool {
-    kind == Self.kubernetes || !isAboutKubernetes && kind != Self.predecessor
+extension Trouble {
+  /// Returns whether it says already that the node of an alert does not work.
+  fileprivate func isCause(of alert: Alert, in cluster: Cluster) -> Bool {
+    followsFromAbsence && key != alert.key && node == cluster.node(named: alert.key.subject)?.id
   }
 }

@@ -4,9 +4,6 @@ import Basics
 import Membership
 
 extension NodeTable {
-  /// The time that a Node has to become Ready after a join or a change of role.
-  private static let startGracePeriod = Duration.seconds(120)
-
   /// Marks the nodes that are in contact, and report that an operator has stopped Kubernetes.
   mutating func markStopped(by alerts: [Alert]) {
     for (position, row) in rows.enumerated()
@@ -28,7 +25,7 @@ extension NodeTable {
       if NodeRow.isLackOfNetwork(reason), !cluster.setup.has(.network) { continue }
       let since = roleChanges[row.id] ?? member.joined
       // A recorded time that is far ahead of this clock must not hide a fault.
-      rows[position].isStarting = (now - since).magnitude < Self.startGracePeriod
+      rows[position].isStarting = (now - since).magnitude < Trouble.startTime
     }
     // An observer that is starting cannot see the other Nodes yet, which says nothing about them.
     guard rows.contains(where: { $0.isHere && $0.isStarting }) else { return }

@@ -7,6 +7,7 @@ package struct HealthAnswer: Codable, Sendable {
     package var waitingFor: String
     package var holds: Bool
     package var detail: String
+    package var alerts: [Alert]?
   }
   package var schemaVersion = 1
   package var healthy: Bool
@@ -15,7 +16,8 @@ package struct HealthAnswer: Codable, Sendable {
   package init(_ health: Health) {
     healthy = health.isGood
     assertions = health.assertions.map {
-      Assertion(id: $0.id, waitingFor: $0.what, holds: $0.holds, detail: $0.detail)
+      Assertion(
+        id: $0.id, waitingFor: $0.what, holds: $0.holds, detail: $0.detail, alerts: $0.alerts)
     }
   }
 
@@ -35,7 +37,8 @@ package struct HealthAnswer: Codable, Sendable {
   package var health: Health {
     Health(
       assertions.map {
-        Health.Assertion(id: $0.id, what: $0.waitingFor, holds: $0.holds, detail: $0.detail)
+        Health.Assertion(
+          id: $0.id, what: $0.waitingFor, holds: $0.holds, detail: $0.detail, alerts: $0.alerts)
       })
   }
 }

@@ -110,8 +110,8 @@ import Testing
     for (id, _) in Health.catalogue {
       #expect(recorded([id]).count == 1 && recorded([id], looks: 2) == [])
     }
-    let alert = Alert(.components, text: "the kubelet fails", fix: "")
-    #expect(recorded(["space", "kubernetes"], known: [alert]) == ["health-space"])
-    #expect(recorded(["kubernetes"], hasAPI: false, known: [alert]) == ["api"])
+    let alert = Alert(ConditionID(kind: Alert.rival), text: "n2 still runs", fix: "")
+    #expect(recorded(["space", "identity"], known: [alert]) == ["health-space"])
+    #expect(recorded([], hasAPI: false) == ["api"])
   }
 }

@@ -34,6 +34,10 @@ package struct Trouble: Hashable, Sendable {
   package static let siteDeleted: String = "site-deleted"
   /// There is a leader, but the datastore takes no writes.
   package static let writes: String = "writes"
+  /// The API of Kubernetes does not answer.
+  package static let api: String = "api"
+  /// `muster health` keeps failing, and no other trouble says why.
+  package static let health: String = "health"
   /// A note: the node ran without a leader.
   package static let noLeader: String = "no-leader"
   /// A note: the node had no leader, and was stopped in order within `absenceLimit`.

@@ -14,7 +14,7 @@ extension Trouble {
 
   /// Creates the trouble of a failing condition.
   package init(_ alert: Alert, in cluster: Cluster, since: Timestamp) {
-    let key = Key(alert.condition ?? alert.kind, of: alert.subject ?? Self.wholeCluster)
+    let key = alert.key
     self.init(
       key, node: alert.node.flatMap { NodeID($0) } ?? cluster.node(named: key.subject)?.id,
       cause: Self.recordable(alert.text), fix: Self.recordable(alert.fix), since: since)

@@ -58,6 +58,15 @@ package struct Alert: Codable, Hashable, Sendable {
     self.fix = fix
   }
 
+  /// Creates an alert that `muster health` has found.
+  init(health condition: String = Trouble.health, of subject: String = wholeCluster, _ text: String)
+  {
+    self.init(ConditionID(stringLiteral: condition), of: subject, text: text, fix: "muster health")
+  }
+
+  /// The key of its trouble in the log.
+  var key: Trouble.Key { Trouble.Key(condition ?? kind, of: subject ?? Self.wholeCluster) }
+
   /// Returns the alert of a node on which an operator has stopped Kubernetes.
   package static func stopped(on node: String) -> Alert {
     Alert(

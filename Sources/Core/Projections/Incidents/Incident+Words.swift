@@ -161,7 +161,7 @@ extension Sign {
     case Trouble.worker: "a worker less"
     case Trouble.site: "a site is down"
     case Trouble.siteDeleted: "a site less"
-    case "api": "no Kubernetes API"
+    case Trouble.api: "no Kubernetes API"
     case Trouble.many: "many alerts"
     default: isAboutBackups ? "backups fail" : "alert: \(condition)"
     }
