@@ -197,7 +197,7 @@ extension HealthFacts {
       return Alert(of: replica.name, "\(replica.name) is \(newest - applied) entries behind")
     }
     let unanswered = replicas.filter { $0.applied == nil && !missingVoters.contains($0.name) }
-      .map { Alert(of: $0.name, "\($0.name): \($0.problem ?? "it did not answer")") }
+      .map { Alert(of: $0.name, "\($0.name) did not answer\($0.problem.map { ": \($0)" } ?? "")") }
     return unanswered + behind
   }
 

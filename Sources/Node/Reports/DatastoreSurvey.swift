@@ -183,7 +183,7 @@ package struct DatastoreSurvey: Sendable {
           + "recover")
     case (.full?, _):
       return Problem(
-        .diskFull, on: name, "the disk of \(name) is full, and the datastore takes no writes there",
+        .diskFull, on: name, "the disk of \(name) is full, so that node cannot store objects",
         fix: "make room on the disk of \(name): the datastore then goes on by itself")
     case (.lostObjects?, _) where leader == nil:
       return Problem(

@@ -89,7 +89,7 @@ import Testing
     },
     Case(
       testDescription: "a node that does not answer",
-      fails: ["applied"], says: "n2: refused"
+      fails: ["applied"], says: "n2 did not answer: refused"
     ) { $0.replicas[1] = .init(name: "n2", problem: "refused") },
     Case(testDescription: "a dead voter", fails: ["voters"], says: "not n2: 2 of 3") {
       var builder = ClusterBuilder(controlPlane: 3)
