@@ -7,8 +7,6 @@ import Projections
 
 /// Calls `notify.ping` each minute, while this server leads a cluster that works.
 struct PingKeeper: Keeper {
-  /// A new leader, or the end of a trouble, is noticed after this time.
-  private static let lookInterval = Duration.seconds(10)
   private static let gracePeriod = Duration.seconds(150)
 
   let condition: ConditionID = Ping.condition
@@ -33,7 +31,7 @@ struct PingKeeper: Keeper {
       backoff = DeliveryBackoff()
       return pass.skip()
     }
-    pass.again(after: Self.lookInterval)
+    pass.again(after: ServerConcerns.interval)
     guard await log.isLeading() else {
       backoff = DeliveryBackoff()
       return pass.skip()

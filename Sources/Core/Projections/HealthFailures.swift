@@ -48,9 +48,11 @@ package struct HealthFailures: Sendable {
     for var alert in found where counts[alert.key] == nil {
       let count = before[alert.key, default: 0] + 1
       counts[alert.key] = count
-      alert.age = Self.interval * (Self.looks - 1)
+      // The message about an outage must come within two minutes.
+      let looks = alert.condition == Trouble.api ? Self.looks - 1 : Self.looks
+      alert.age = Self.interval * (looks - 1)
       // A new leader must not end what its predecessor has recorded.
-      if count >= Self.looks || cluster.troubles[alert.key] != nil { alerts.append(alert) }
+      if count >= looks || cluster.troubles[alert.key] != nil { alerts.append(alert) }
     }
   }
 

@@ -112,6 +112,7 @@ import Testing
     }
     let alert = Alert(ConditionID(kind: Alert.rival), text: "n2 still runs", fix: "")
     #expect(recorded(["space", "identity"], known: [alert]) == ["health-space"])
-    #expect(recorded([], hasAPI: false) == ["api"])
+    #expect(recorded([], looks: 2, hasAPI: false) == ["api"])
+    #expect(recorded([], looks: 1, hasAPI: false) == [])
   }
 }

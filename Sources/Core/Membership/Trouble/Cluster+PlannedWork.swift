@@ -48,7 +48,9 @@ extension Cluster {
     // The failure of an API that has served since a start is no part of that start.
     let earliest = condition == Trouble.api ? since - Trouble.startTime : .epoch
     func isAbsent(_ id: NodeID) -> Bool {
-      excusesAbsence(of: id, since: since, at: now) || isStarting(id, after: earliest, at: now)
+      let isNew = node(id).map { (now - $0.joined).magnitude < Trouble.startTime } == true
+      return isNew || excusesAbsence(of: id, since: since, at: now)
+        || isStarting(id, after: earliest, at: now)
     }
     if trouble.followsFromAbsence, let id = trouble.node {
       // It may outlast the work, as a rollout does not wait for all that starts.
@@ -57,8 +59,7 @@ extension Cluster {
         let catchesUp = [.noDatastore, .behind, .abstaining].contains(trouble.fitness)
         return goesOn && catchesUp || excusesAbsence(of: id, since: since, at: now)
       }
-      let isNew = node(id).map { (now - $0.joined).magnitude < Trouble.startTime } == true
-      if goesOn || isNew || isAbsent(id) { return true }
+      if goesOn || isAbsent(id) { return true }
     }
     guard Trouble.apiConditions.contains(condition), runsKubernetes else { return false }
     let servers = apiServers.map(\.id)
