@@ -73,6 +73,24 @@ extension ControllerCase {
     #expect(bench.api[PersistentVolume.self, "pvc-a"]?.spec.capacity == ["storage": "20Gi"])
   }
 
+  @Test("The classes of MicroK8s and k3s come with a claim, unless they exist, and are no default")
+  func adoptedClasses() async throws {
+    #expect(try bench.api.objects(StorageClass.all).map(\.fullName) == ["hostpath"])
+    var foreign = StorageClass(named: "local-path")
+    foreign.provisioner = "rancher.io/local-path"
+    try bench.api.put(foreign)
+    for name in ["local-path", "microk8s-hostpath", "fast"] {
+      var claim = PersistentVolumeClaim(named: name, in: "shop")
+      claim.spec.storageClassName = name
+      try bench.api.put(claim)
+    }
+    try await bench.settle()
+    let adopted = try #require(bench.api[StorageClass.self, "microk8s-hostpath"])
+    #expect(adopted.provisioner == "muster/hostpath" && adopted.metadata.annotations.isEmpty)
+    #expect(bench.api[StorageClass.self, "local-path"]?.provisioner == foreign.provisioner)
+    #expect(bench.api[StorageClass.self, "fast"] == nil)
+  }
+
   @Test("A released volume goes to the trash, unless it is to be retained")
   func release() async throws {
     try await bench.release("a", policy: "Delete")

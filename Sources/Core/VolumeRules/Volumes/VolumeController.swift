@@ -16,6 +16,9 @@ import Projections
 /// Keeps the storage class hostpath, makes a volume for each of its claims, and deletes it again.
 struct VolumeController: Controller {
   static let provisioner = "muster/hostpath"
+  private static let ownClass = "hostpath"
+  /// The classes that manifests for MicroK8s and k3s name.
+  private static let adoptedClasses = ["microk8s-hostpath", "local-path"]
   private static let warningReason = "ProvisioningFailed"
   /// How often a node is asked whether a lost directory is back.
   private static let searchInterval = Duration.seconds(10)
@@ -28,14 +31,7 @@ struct VolumeController: Controller {
   mutating func plan(_ pass: inout ControllerPass) {
     guard pass.cluster.setup.hasHadAddOns else { return }
     let isOn = pass.cluster.setup.has(.storage)
-    pass.keep(StorageClass.self, named: "hostpath", if: isOn) { storageClass in
-      storageClass.allowVolumeExpansion = storageClass.allowVolumeExpansion ?? true
-      // The rest of an existing class stays, since the operator may have moved the default.
-      guard storageClass.provisioner.isEmpty else { return }
-      storageClass.metadata.annotations["storageclass.kubernetes.io/is-default-class"] = "true"
-      storageClass.provisioner = Self.provisioner
-      storageClass.volumeBindingMode = "WaitForFirstConsumer"
-    }
+    keepClass(Self.ownClass, if: isOn, &pass)
 
     guard let volumes = pass.list(PersistentVolume.allManaged) else { return }
     let cluster = pass.cluster
@@ -64,6 +60,11 @@ struct VolumeController: Controller {
     stranded.warn(among: resting, &pass)
 
     guard let claims = isOn ? pass.list(PersistentVolumeClaim.all) : ObjectList() else { return }
+    // They come only with a claim, so that their own provisioners can still be installed.
+    for name in Self.adoptedClasses
+    where !isOn || claims.contains(where: { $0.spec.storageClassName == name }) {
+      keepClass(name, if: isOn, &pass)
+    }
     // A claim may be bound a moment before the cache has its volume.
     let new = claims.filter { $0.isForMuster && volumes[$0.plannedVolume] == nil }
     let state = cluster.setup.volumes
@@ -80,6 +81,19 @@ struct VolumeController: Controller {
       provide(for: claim, &pass)
     }
     for volume in resting { enlarge(volume, for: claims[volume.claim], &pass) }
+  }
+
+  private func keepClass(_ name: String, if isWanted: Bool, _ pass: inout ControllerPass) {
+    pass.keep(StorageClass.self, named: name, if: isWanted) { storageClass in
+      storageClass.allowVolumeExpansion = storageClass.allowVolumeExpansion ?? true
+      // The rest of an existing class stays, since the operator may have moved the default.
+      guard storageClass.provisioner.isEmpty else { return }
+      if name == Self.ownClass {
+        storageClass.metadata.annotations["storageclass.kubernetes.io/is-default-class"] = "true"
+      }
+      storageClass.provisioner = Self.provisioner
+      storageClass.volumeBindingMode = "WaitForFirstConsumer"
+    }
   }
 
   /// A directory has no size, so only its object grows. The kubelet then updates the claim's
