@@ -81,7 +81,12 @@ struct SystemLauncher: ComponentLauncher {
     // With the agent's umask, the users of a pod could not read what the kubelet makes for it.
     let script = #"umask 022; export \#(Self.variable)="$$ $1"; shift; exec "$@""#
     let mark = "\(component.rawValue) \(scope) \(inputs.word) \(directory.path)"
-    let variables = plan.environment.map { "export \($0); " }.joined()
+    var variables = plan.environment.map { "export \($0); " }.joined()
+    if component == .containerd {
+      // As in MicroK8s, a shell reads it: people's files have `ulimit` and `PATH=$PATH:...`.
+      let file = shellQuoted("\(directory.path)/args/containerd-env")
+      variables = "if [ -e \(file) ]; then set -a; . \(file); set +a; fi; " + variables
+    }
     let command = ["/bin/sh", "-c", variables + script, "sh", mark, program] + plan.flags.arguments
     if usesSystemd, component == .kubelet { try await ShutdownUnit.start(for: directory) }
     let pid =
