@@ -22,8 +22,11 @@ package struct CommandSubmitter: NodeOperation {
     let node = try agent.controlPlane("change the cluster")
     let request = Membership.Request(
       id: id, command: command, actor: actor, reason: reason, origin: file.nodeID)
-    let appended = try await node.driver.submit(request, timeout: timeout).appended()
+    var appended = try await node.driver.submit(request, timeout: timeout).appended()
     await node.appliedState.applied.wait(above: appended.last - 1, timeout: .seconds(1))
+    appended.isUnchanged = await node.driver.withReplica { [last = appended.last] in
+      $0.cluster.lastIndex >= last && $0.cluster.recentCommands[id] == nil
+    }
     return appended
   }
 

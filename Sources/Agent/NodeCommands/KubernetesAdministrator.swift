@@ -87,7 +87,7 @@ package struct KubernetesAdministrator: NodeOperation {
 
   // MARK: Users
 
-  /// Records a user, and returns a kubeconfig that works.
+  /// Records or renews a user, and returns a kubeconfig that works.
   package func add(_ request: UserRequest, actor: String) async throws -> NewUser {
     let cluster = try await SettingsInstaller(agent).confirmed(to: "add a user").cluster
     let servers = cluster.servingAPIServers.filter { $0.runs(.apiserver) }
@@ -107,10 +107,14 @@ package struct KubernetesAdministrator: NodeOperation {
     user.namespaces = namespaces.map(\.fullName)
     let writable = namespaces.filter { user.writableNamespaces.contains($0.fullName) }
     try await confine(writable, in: cluster.setup)
-    try await SettingsInstaller(agent).append(
-      .userAdded(user), actor: actor, reason: request.reason)
+    let old = cluster.setup.users[user.name]?.value
+    user = user.renewing(old, at: .now)
+    if user != old {
+      try await SettingsInstaller(agent).append(
+        .userAdded(user), actor: actor, reason: request.reason)
+    }
     await anticipate(.create, of: user)
-    let pem = try ca.certify(user.commonName, names: [], until: end)
+    let pem = try ca.certify(user.commonName, names: [], until: min(end, user.expires))
     let text = KubernetesFiles.kubeconfig(
       server: server, ca: ca.certificatePEM, pem: pem)
     let list = Self.servers(of: cluster)
@@ -217,7 +221,8 @@ package struct KubernetesAdministrator: NodeOperation {
     let user = try await SettingsInstaller(agent).confirmed(to: "revoke").cluster.setup.users[name]?
       .value
     guard let user else {
-      throw Failure("there is no user \(quoted(name)); see: muster user list", .refused)
+      throw APIError(
+        "there is no user \(quoted(name)); see: muster user list", code: .userUnknown, .refused)
     }
     try await SettingsInstaller(agent).append(
       .userRevoked(name: name), actor: actor, reason: reason)

@@ -6,6 +6,7 @@ package struct ErrorCode: RawRepresentable, Hashable, Codable, Sendable {
   package init(rawValue: String) { self.rawValue = rawValue }
 
   package static let addressInvalid = Self(rawValue: "address-invalid")
+  package static let alone = Self(rawValue: "alone")
   package static let budget = Self(rawValue: "budget")
   package static let bundle = Self(rawValue: "bundle")
   package static let cancelled = Self(rawValue: "cancelled")
@@ -31,6 +32,7 @@ package struct ErrorCode: RawRepresentable, Hashable, Codable, Sendable {
   package static let nodeUnknown = Self(rawValue: "node-unknown")
   package static let nodeUnreachable = Self(rawValue: "node-unreachable")
   package static let notAllowed = Self(rawValue: "not-allowed")
+  package static let notInMaintenance = Self(rawValue: "not-in-maintenance")
   package static let otherKubernetes = Self(rawValue: "other-kubernetes")
   package static let programs = Self(rawValue: "programs")
   package static let range = Self(rawValue: "range")
@@ -40,6 +42,7 @@ package struct ErrorCode: RawRepresentable, Hashable, Codable, Sendable {
   package static let timedOut = Self(rawValue: "timed-out")
   package static let unchecked = Self(rawValue: "unchecked")
   package static let unreachable = Self(rawValue: "unreachable")
+  package static let userUnknown = Self(rawValue: "user-unknown")
   package static let version = Self(rawValue: "version")
   /// Pods still have the volume mounted.
   package static let volumeBusy = Self(rawValue: "volume-busy")

@@ -81,6 +81,8 @@ package struct Invitation: Codable, Sendable {
   package var uses: UInt32
   /// RFC 3339.
   package var expires: String?
+  /// Whether the cluster had this invitation before the command.
+  package var isUnchanged: Bool?
 
   package init(
     id: String, index: UInt64, token: String? = nil, workerToken: String? = nil, check: String,
@@ -162,6 +164,8 @@ package struct Appended: Codable, Sendable {
   /// The exit code, if the events are committed but the command has not reached its aim. The last
   /// note then says how far it got.
   package var exitCode: ExitStatus?
+  /// Whether the state held before the command, so that the events are those of an earlier one.
+  package var isUnchanged: Bool?
 
   package init(first: UInt64, last: UInt64, notes: [String]? = nil) {
     self.first = first
@@ -233,6 +237,10 @@ package struct ProgressLine: Codable, Sendable {
   package var output: String?
   package var done: Bool?
   package var failed: APIError?
+  /// The state that the command asks for, if that held before it.
+  package var unchanged: String?
+
+  package init(unchanged state: String) { unchanged = state }
 
   package init(
     progress: String? = nil, output: String? = nil, done: Bool? = nil, failed: APIError? = nil

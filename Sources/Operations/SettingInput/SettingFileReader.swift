@@ -14,6 +14,8 @@ import YAML
 /// Reads the file of any setting as it was written, or refuses it with the cause. No message quotes
 /// the file, which may have a secret.
 package enum SettingFileReader {
+  private static let saltSize = 16
+
   /// Returns what the cluster keeps for an operator's file.
   /// - Parameter salt: random bytes. They keep the digest in the log from revealing a password.
   package static func read(_ bytes: [UInt8], for key: String, salt: [UInt8]) throws(Failure)
@@ -42,6 +44,20 @@ package enum SettingFileReader {
       return keys
     default: return Array(try text(of: bytes).utf8)
     }
+  }
+
+  /// Returns the stored file if only its salt would differ, and else a file with a new salt. So the
+  /// same secret is the same value in the log.
+  package static func salted(
+    like stored: [UInt8]?, _ file: (_ salt: [UInt8]) throws(Failure) -> [UInt8]
+  ) throws(Failure) -> [UInt8] {
+    // A salt has the first or the second line to itself.
+    for line in String(decoding: stored ?? [], as: UTF8.self).split(separator: "\n").prefix(2) {
+      guard let salt = bytes(hex: String(line.trimmingPrefix("# "))), salt.count == saltSize
+      else { continue }
+      if case let same = try file(salt), same == stored { return same }
+    }
+    return try file(Random.bytes(saltSize))
   }
 
   /// Returns what the cluster keeps for the URL of a receiver.

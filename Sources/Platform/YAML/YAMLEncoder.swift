@@ -1,4 +1,5 @@
 /// Encodes values as YAML in block style, with the keys in the order in which they are encoded.
+/// Those of a dictionary are sorted.
 package struct YAMLEncoder {
   package init() {}
 
@@ -56,6 +57,9 @@ extension EncodedValue: Encoder, SingleValueEncodingContainer {
     switch value {
     case let text as String: kind = .text(text)
     case is Bool, is any BinaryInteger, is any FloatingPoint: kind = .plain("\(value)")
+    case is [String: any Encodable]:
+      try value.encode(to: self)
+      items.sort { $0.key < $1.key }
     default: try value.encode(to: self)
     }
   }

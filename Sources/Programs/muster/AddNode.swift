@@ -17,7 +17,8 @@ struct AddNode: AsyncParsableCommand {
       certificate, and a joining node sends its token only to a server with that certificate.
 
       Unlike in MicroK8s, --token-ttl does not change how many nodes it admits. If --token is not \
-      in hex digits, the string has digits derived from it.
+      in hex digits, the string has digits derived from it. While that invitation is open, the \
+      same command prints it again.
 
       Examples:
 
@@ -82,6 +83,9 @@ struct AddNode: AsyncParsableCommand {
     case .tokenCheck: Terminal.out("\(text.token)/\(invitation.check)\n")
     case .json: Terminal.out(text.json)
     case .yaml: Terminal.out(text.yaml)
+    }
+    if invitation.isUnchanged == true {
+      Terminal.noteUnchanged("the invitation \(invitation.id) is open")
     }
   }
 }

@@ -13,6 +13,14 @@ import Platform
 
 struct AddOnOptions: ParsableArguments {
   private static let known = AddOn.allCases.map(\.rawValue) + [SettingKey.cniPlugins]
+  /// MicroK8s's add-ons that every cluster has.
+  static let alwaysOn: Set = ["rbac", "ha-cluster", "helm", "helm3"]
+
+  /// Returns muster's name for one of MicroK8s, like `core/storage`.
+  static func standardName(_ name: String) -> String {
+    let short = String(name.trimmingPrefix("core/"))
+    return short == "storage" ? AddOn.storage.rawValue : short
+  }
 
   @OptionGroup var agent: LocalAgent
   @Argument(
@@ -22,7 +30,8 @@ struct AddOnOptions: ParsableArguments {
   @OptionGroup var options: RolloutOptions
 
   func set(isOn: Bool) async throws {
-    let keys = try Set(names.map(Self.key))
+    let asked = Set(names.map(Self.standardName))
+    let keys = try Set(asked.subtracting(isOn ? Self.alwaysOn : []).sorted().map(Self.key))
     var changes = keys.subtracting([SettingKey.cniPlugins]).map { Setting($0, isOn ? "on" : "off") }
     if keys.contains(SettingKey.cniPlugins) {
       changes += isOn ? try await plugins() : [Setting(SettingKey.cniPlugins, nil)]
@@ -56,13 +65,10 @@ struct AddOnOptions: ParsableArguments {
   }
 
   private static func key(_ name: String) throws -> String {
-    let key = name == "storage" ? AddOn.storage.rawValue : name
-    if known.contains(key) { return key }
+    if known.contains(name) { return name }
     let advice =
-      if ["rbac", "ha-cluster"].contains(name) {
+      if alwaysOn.contains(name) {
         "\(name) is always on"
-      } else if ["helm", "helm3"].contains(name) {
-        "Helm is always there: muster helm"
       } else if name == "registry" {
         "muster gives your images to all nodes without a registry: muster images import FILE"
       } else if name.hasPrefix("metallb") {

@@ -22,7 +22,7 @@ enum BackupSettings {
     try await agent.follow(RolloutRequest(.check(RolloutPlan(changing: changes))))
     let store = ProgramStore(directory)
     _ = try await FetchDisplay.tool(.restic, from: store.current?.source, into: store)
-    let setup = try await Self.setup(of: agent)
+    let setup = try await agent.state().setup
     guard setup[\.backupKey] == nil, !changes.contains(where: { $0.key == SettingKey.backupKey })
     else { return [] }
     if !directory.exists(directory.backupKey) {
@@ -34,16 +34,10 @@ enum BackupSettings {
     return [try GivenSetting("\(SettingKey.backupKey)=\(directory.backupKey)")]
   }
 
-  /// Returns the cluster's settings and backups, as this node knows them now.
-  static func setup(of agent: LocalAgent) async throws -> KubernetesSetup {
-    let origin = try HistoryOrigin.parse(["--data-dir", agent.directory.path])
-    return try AtOption.parse([]).state(try await origin.open()).setup
-  }
-
   /// Waits for a backup, unless the target is the earlier one and its last backup has succeeded.
   /// - Parameter earlier: the state before the command.
   static func takeFirstBackup(since earlier: KubernetesSetup, _ agent: LocalAgent) async throws {
-    let isNew = try await setup(of: agent).backupTargetIndex != earlier.backupTargetIndex
+    let isNew = try await agent.state().setup.backupTargetIndex != earlier.backupTargetIndex
     if !isNew, earlier.lastRound?.problems.isEmpty == true { return }
     // The leader begins the first round to a new target by itself.
     try await agent.follow(RoundRequest(isFresh: !isNew))

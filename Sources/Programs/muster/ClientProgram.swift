@@ -14,8 +14,10 @@ struct ClientProgram {
   private(set) var words: [String] = []
 
   /// Everything after `--` is passed on.
-  /// - Parameter own: muster's options beside `--data-dir`.
-  init(_ arguments: [String], taking own: [String] = []) throws {
+  /// - Parameters:
+  ///   - own: muster's options beside `--data-dir`.
+  ///   - needsRoot: whether it fails for a user who cannot read the data directory.
+  init(_ arguments: [String], taking own: [String] = [], needsRoot: Bool = true) throws {
     var rest = arguments[...]
     while let word = rest.popFirst() {
       if word == "--" {
@@ -32,15 +34,20 @@ struct ClientProgram {
       options[name] = value
     }
     directory = DataDirectory(options["--data-dir"] ?? LocalAgent.defaultPath)
-    try directory.requireReadable()
+    if needsRoot { try directory.requireReadable() }
   }
 
   /// Returns the program beside the components that muster runs, or else the one in PATH.
   func find(_ name: String) -> String? {
-    let path = (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map(String.init)
     var own = directory.managedPrograms
     do { own = try directory.programDirectory } catch { Terminal.note("warning: \(error)") }
-    return ([own].compactMap(\.self) + path).map { "\($0)/\(name)" }
+    return Self.find(name, preferring: own)
+  }
+
+  /// Returns the program in a directory, or else the one in PATH.
+  static func find(_ name: String, preferring directory: String?) -> String? {
+    let path = (environment("PATH") ?? "/usr/bin:/bin").split(separator: ":").map(String.init)
+    return ([directory].compactMap(\.self) + path).map { "\($0)/\(name)" }
       .first { access($0, X_OK) == 0 }
   }
 

@@ -5,7 +5,7 @@ import ArgumentParser
 
 enum CommandLineArguments {
   /// The short options that take a value, and those that do not. No letter is of both kinds.
-  private static let valueLetters = "lnot"
+  private static let valueLetters = "alnot"
   private static let flagLetters = "Afwy"
   /// The commands whose arguments are another program's.
   private static let clients = ["kubectl", "helm", "ctr"]

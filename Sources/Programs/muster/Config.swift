@@ -42,6 +42,7 @@ struct Config: AsyncParsableCommand {
     Terminal.out(
       KubernetesFiles.kubeconfig(
         text, shared: list?.shared, nodes: list?.nodes ?? [:], name: list?.name))
+    await PublicKubectl.update(from: directory)
   }
 
   /// Returns whose certificate to print, as `KubernetesFiles.reissued` takes it.

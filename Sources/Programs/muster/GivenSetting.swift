@@ -43,6 +43,11 @@ struct GivenSetting {
       bytes += more
       guard bytes.count <= fileLimit else { throw Failure("\(path) is larger than 64 KiB", .usage) }
     }
+    return try all(in: bytes, from: path)
+  }
+
+  /// Parses the content of such a file.
+  static func all(in bytes: [UInt8], from path: String) throws -> [GivenSetting] {
     let text: String
     do throws(TextError) {
       text = try TextFile.decodeOptions(bytes)
@@ -74,7 +79,8 @@ struct GivenSetting {
   }
 
   /// Returns the change as the log takes it, and the content of the file that it names.
-  func checked() throws -> (change: Setting, file: [UInt8]?) {
+  /// - Parameter stored: the file that the cluster has for this key.
+  func checked(after stored: [UInt8]? = nil) throws -> (change: Setting, file: [UInt8]?) {
     let key = setting.key
     if [SettingKey.secretsKey, SettingKey.nextSecretsKey].contains(key) {
       throw failure("muster makes \(key): muster kubernetes rotate-secrets-key", .refused)
@@ -89,11 +95,11 @@ struct GivenSetting {
     if let why = SettingKey.problem(Setting(key, "none")) { throw failure(why) }
     let isURL = SettingKey.isReceiver(key) && path.contains("://")
     do throws(Failure) {
-      let salt = Random.bytes(16)
-      let bytes =
-        isURL
-        ? try SettingFileReader.receiver(path, for: key, salt: salt)
-        : try SettingFileReader.read(SettingFiles.content(of: path), for: key, salt: salt)
+      let content = isURL ? nil : try SettingFiles.content(of: path)
+      let bytes = try SettingFileReader.salted(like: stored) { salt throws(Failure) in
+        guard let content else { return try SettingFileReader.receiver(path, for: key, salt: salt) }
+        return try SettingFileReader.read(content, for: key, salt: salt)
+      }
       return (Setting(key, SettingKey.value(ofFile: SettingFiles.digest(of: bytes))), bytes)
     } catch {
       if isURL { throw failure(error.message, error.exitCode) }

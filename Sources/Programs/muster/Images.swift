@@ -133,11 +133,13 @@ struct Images: AsyncParsableCommand {
     @OptionGroup var options: RolloutOptions
 
     func run() async throws {
-      let origin = try HistoryOrigin.parse(["--data-dir", agent.directory.path])
-      let state = try AtOption.parse([]).state(try await origin.open())
+      let setup = try await agent.state().setup
       let keys = try names.map { text in
-        guard let key = ImageName(text)?.key, state.setup[key] != nil else {
-          throw Failure("no image \(quoted(text)) was imported. See: muster images list", .usage)
+        guard let key = ImageName(text)?.key else {
+          throw Failure("\(quoted(text)) is no name of an image. See: muster images list", .usage)
+        }
+        if setup[key] == nil {
+          Terminal.note("note: no image \(quoted(text)) is imported. See: muster images list")
         }
         return key
       }

@@ -111,18 +111,29 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       throw Failure("this node has Kubernetes \(release); run: muster upgrade \(version)", .refused)
     }
     if !isNew, let current { programs = try await complete(current, in: store) }
+    let wasRunning =
+      try hasRun && programs == nil && optionsFile == nil
+      && ProcFiles.process(holding: directory.lock) != nil && !directory.isKubernetesStopped
     guard try await hasBegun.value ? true : start(with: programs, optionsFile) else {
       return Terminal.out(
         "The programs are here. Start or restart the agent: muster agent\(directory.option)\n"
           + (token != nil || dedicatedServers ? "Then repeat this command.\n" : ""))
     }
     let release = try await waitUntilReady()
+    let isChanged = try await configureCluster(inviting: token)
+    Terminal.out(Self.advice(release))
+    if wasRunning, !isChanged { Terminal.noteUnchanged("Kubernetes \(release) runs here") }
+  }
+
+  /// Carries out the options for the whole cluster, and returns whether that changed it.
+  private func configureCluster(inviting token: SharedToken?) async throws -> Bool {
+    var isChanged = dedicatedServers
     if dedicatedServers {
       let plan = RolloutPlan(changing: [Setting(SettingTable.rows.dedicatedServers.name, "on")])
-      try await agent.follow(RolloutRequest(.begin(plan, isDryRun: false)))
+      let request = RolloutRequest(.begin(plan, isDryRun: false))
+      try await agent.follow(request) { _ in isChanged = false }
     }
-    try await token?.invite(by: agent)
-    Terminal.out(Self.advice(release))
+    return try await token?.invite(by: agent) == true || isChanged
   }
 
   /// Starts the agent, or starts it anew if its programs or options change.

@@ -15,7 +15,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
       Take the string from muster add-node on a node of that cluster. A new machine starts its \
       agent, and fetches the cluster's programs. The log of this node's own single-node cluster is \
       archived. If a join is interrupted after the cluster admitted this node, the agent finishes \
-      it; the same command attaches to it. After a join, that command changes nothing.
+      it; the same command attaches to it. After a join, that command changes nothing, also with a \
+      new string of the same cluster.
 
       The string may be pasted with quotes, line breaks or https://, or as the whole line.
 
@@ -46,6 +47,10 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   var worker = false
   @Flag(help: "Join as an arbiter, which votes and runs no Kubernetes.")
   var arbiter = false
+  @Flag(help: "Join as a control-plane node. That is the default, and MicroK8s's name for it.")
+  var controlplane = false
+  /// MicroK8s's. muster has no such guard.
+  @Flag(help: .private) var disableLowMemoryGuard = false
   @Option(
     help: ArgumentHelp(
       "Replace that member, which has left or is unreachable, by this rebuilt machine.",
@@ -95,6 +100,9 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
       connection: string, worker: worker || JoinString.isForWorker(text), dryRun: dryRun,
       replaces: replace, name: name, cancel: cancel, force: force,
       timeoutSeconds: Double(timeout.wholeSeconds))
+    if controlplane, body.worker {
+      throw ValidationError("--controlplane and --worker exclude one another")
+    }
     if arbiter {
       guard !body.worker else {
         throw ValidationError("--arbiter and --worker exclude one another")

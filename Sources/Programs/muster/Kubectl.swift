@@ -17,7 +17,8 @@ struct Kubectl: AsyncParsableCommand {
     discussion: """
       All arguments go to kubectl, except --data-dir, which selects the local agent. It is the \
       kubectl in the folder of the agent's --kubernetes, or else the one in PATH. \
-      If kubectl is not installed, get nodes works all the same.
+      If kubectl is not installed, get nodes works all the same. A user without root needs a \
+      kubeconfig of their own, from muster user add.
 
       With --at, a reading command gets the objects as they were at \(ObjectMoment.forms).
 
@@ -33,8 +34,11 @@ struct Kubectl: AsyncParsableCommand {
   var arguments: [String] = []
 
   func run() async throws {
-    let program = try ClientProgram(arguments, taking: ["--at"])
+    let program = try ClientProgram(arguments, taking: ["--at"], needsRoot: false)
     let directory = program.directory
+    do { try directory.requireReadable() } catch {
+      try PublicKubectl.run(program, refusal: error)
+    }
     if let moment = program.options["--at"] {
       return try await Self.runInPast(program, at: try ObjectMoment(typed: moment))
     }
@@ -61,7 +65,7 @@ struct Kubectl: AsyncParsableCommand {
   }
 
   /// Through a proxy without any server, kubectl would try for most of a minute.
-  private static func reachesAPIServer(_ directory: DataDirectory) async -> Bool {
+  static func reachesAPIServer(_ directory: DataDirectory) async -> Bool {
     // Without an agent that answers, there is no proxy either.
     let list = try? await LocalClient(directory).call(API.endpoints, timeout: .seconds(5))
     for address in (list?.servers ?? []).compactMap({ $0.apiserver.flatMap { Address($0) } })

@@ -27,10 +27,27 @@ struct KubernetesCommand: AsyncParsableCommand {
     ])
 
   static func request(_ change: ComponentsChange, of agent: LocalAgent) async throws {
+    let held = await heldState(for: change, agent)
     try await ProgressStream.follow(
       API.changeComponents(change), of: agent.client, timeout: .seconds(600),
       lost: "the agent ended meanwhile. When it runs again, repeat the command",
       interrupted: "the agent goes on with it; see: muster kubernetes status")
+    if let held { Terminal.noteUnchanged(held) }
+  }
+
+  /// Returns the state that a change asks for, if all components have it.
+  private static func heldState(for change: ComponentsChange, _ agent: LocalAgent) async -> String?
+  {
+    let wanted: ComponentsAnswer.State
+    switch change {
+    case .start: wanted = .ready
+    case .stop: wanted = .stopped
+    default: return nil
+    }
+    // The change itself reports an agent that does not answer.
+    let answer = try? await agent.client.call(API.components.with(.brief), timeout: .seconds(5))
+    guard let rows = answer?.components, Set(rows.map(\.state)) == [wanted] else { return nil }
+    return "Kubernetes is \(wanted.rawValue) on this node"
   }
 
   /// Says so if Kubernetes is stopped on this node, and returns whether it is.

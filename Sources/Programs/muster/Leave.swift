@@ -4,7 +4,8 @@ import Basics
 import NodeChanges
 import NodeFiles
 
-struct Leave: AsyncParsableCommand {
+struct Leave: AsyncParsableCommand, AsksForAbsence {
+  static let absence = ErrorCode.alone
   static let configuration = CommandConfiguration(
     commandName: "leave",
     abstract: "Take this node out of its cluster; it goes on as a fresh cluster of its own.",

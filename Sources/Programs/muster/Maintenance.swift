@@ -95,7 +95,8 @@ struct Maintenance: AsyncParsableCommand {
     }
   }
 
-  struct Exit: AsyncParsableCommand {
+  struct Exit: AsyncParsableCommand, AsksForAbsence {
+    static let absence = ErrorCode.notInMaintenance
     static let configuration = CommandConfiguration(
       commandName: "exit",
       abstract: "End a node's maintenance and return its vote.",
@@ -139,7 +140,7 @@ struct Maintenance: AsyncParsableCommand {
     let appended = try await agent.client.append(
       API.maintenance(request), timeout: timeout.duration)
     let state = enter ? "in maintenance" : "not in maintenance any more"
-    Terminal.out("\(node) is \(state) (index \(appended.last)).\n")
+    Terminal.report(appended, "\(node) is \(state) (index \(appended.last))")
     for note in appended.notes ?? [] { Terminal.out(note + "\n") }
     return appended.exitCode
   }

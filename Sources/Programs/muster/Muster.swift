@@ -4,8 +4,10 @@
 // Every command sets its `commandName`; without it the parser derives all names by reflection at
 // each start.
 
+import AgentAPI
 import ArgumentParser
 import NodeOptions
+import PlainText
 import PodNetwork
 
 @main
@@ -120,6 +122,17 @@ struct Muster: AsyncParsableCommand {
     return named?.ownRoot ?? Muster.self
   }
 
+  private static func run(_ command: any ParsableCommand) async throws {
+    let absence = (type(of: command) as? any AsksForAbsence.Type)?.absence
+    do {
+      if var command = command as? any AsyncParsableCommand { return try await command.run() }
+      var command = command
+      try command.run()
+    } catch let refusal as APIError where refusal.code == absence {
+      Terminal.noteUnchanged(escapedForDisplay(refusal.error))
+    }
+  }
+
   static func main() async {
     Terminal.prepare()
     if case let words = CommandLine.arguments, words.count == 3, words[1] == PolicyPlugin.argument {
@@ -132,13 +145,9 @@ struct Muster: AsyncParsableCommand {
       if words == ["help", "all"] { words = ["--help"] }
       if words == ["help", "settings"] { return Terminal.out(SetCommand.settingsHelp) }
       if words == ["--version"] { return Terminal.out(Version.program + "\n") }
-      var command = try await root(for: words.first).asyncParseAsRoot(words.map(Self.escapedTime))
+      let command = try await root(for: words.first).asyncParseAsRoot(words.map(Self.escapedTime))
       warns = !(type(of: command) is any ReportsFaultTolerance.Type)
-      if var command = command as? any AsyncParsableCommand {
-        try await command.run()
-      } else {
-        try command.run()
-      }
+      try await run(command)
       if warns { Terminal.warn() }
       try Terminal.reportDamage()
     } catch {

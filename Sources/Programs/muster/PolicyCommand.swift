@@ -48,13 +48,25 @@ struct PolicySetter {
     confirmation.dryRun = options.rollout.dryRun
   }
 
-  func set(_ row: PolicyRow, to value: String) async throws {
+  /// Returns whether the value is new, or in a dry run would be.
+  func set(_ row: PolicyRow, to value: String) async throws -> Bool {
     guard let proposal = PolicyProposal(row, typed: value) else {
       let definition = row.definition
       let typed = quoted(definition.syntax.normalized(value))
       throw ValidationError("\(definition.name) is \(definition.syntax.summary), not \(typed)")
     }
     let parsed = proposal.change
+    var isPreviewed = true
+    // Without the log, as on a worker, the agent gives the answer.
+    if let policy = try? await agent.state().policy {
+      let changed = policy.changed(by: parsed)
+      if confirmation.dryRun {
+        guard changed != policy else { return false }
+        Terminal.out("\(proposal.name): \(row.value(policy)) → \(row.value(changed))\n")
+      }
+      // The leader confirms it, and there are no effects to show.
+      isPreviewed = changed != policy
+    }
     var change = PolicySettings(command: CommandID.generate().description, reason: reason)
     change.voters = parsed.voters
     change.standbys = parsed.standbys
@@ -62,13 +74,16 @@ struct PolicySetter {
     change.suspectAfterMilliseconds = parsed.suspectAfter
     change.recoverAfterMilliseconds = parsed.recoverAfter
     change.datastoreLimitMebibytes = parsed.datastoreLimit
-    let warning = await warning(about: change.datastoreLimitMebibytes)
-    guard
-      try await confirmation.shouldProceed(
-        "policy", proposal.previewTarget, keeping: "the policy", warning: warning, agent)
-    else { return }
+    if isPreviewed {
+      let warning = await warning(about: change.datastoreLimitMebibytes)
+      guard
+        try await confirmation.shouldProceed(
+          "policy", proposal.previewTarget, keeping: "the policy", warning: warning, agent)
+      else { return true }
+    }
     let appended = try await agent.client.append(API.changePolicy(change), timeout: Self.timeout)
     Terminal.out("\(proposal.name) is \(proposal.value) since index \(appended.last).\n")
+    return appended.isUnchanged != true
   }
 
   /// Returns nil unless the datastore is larger than a new limit.

@@ -12,11 +12,12 @@ enum ProgressStream {
   ///   - lost: the message if the agent ends before it reports how the change ended.
   ///   - interrupted: the message if this command is ended (Ctrl-C, SIGTERM, a closed terminal)
   ///     while the agent goes on; the exit code is 7 too.
+  ///   - unchanged: gets the requested state, if the agent says that it held before.
   /// - Throws: `APIError` as the agent reports it; `Failure` with exit code 7 if the agent ends
   ///   first.
   static func follow(
     _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Duration,
-    lost: String, interrupted: String
+    lost: String, interrupted: String, unchanged: (String) -> Void = Terminal.noteUnchanged
   ) async throws {
     let interruption = await InterruptSignals()
     let interruptionTask = Task {
@@ -30,6 +31,7 @@ enum ProgressStream {
     }
     var hasStarted = false
     var end: ProgressLine?
+    var held: String?
     do {
       try await client.stream(route, timeout: timeout + .seconds(30)) { bytes in
         let line = try JSON.decode(ProgressLine.self, bytes)
@@ -38,6 +40,7 @@ enum ProgressStream {
         if let output = line.output {
           Terminal.out(output.hasSuffix("\n") ? output : output + "\n")
         }
+        held = line.unchanged ?? held
         if line.done == true || line.failed != nil { end = line }
       }
     } catch let error as NotRunning {
@@ -45,5 +48,6 @@ enum ProgressStream {
     }
     if let failed = end?.failed { throw failed }
     guard end?.done == true else { throw Failure("timed out: \(lost)", .timedOut) }
+    if let held { unchanged(held) }
   }
 }

@@ -2,7 +2,8 @@ import AgentAPI
 import ArgumentParser
 import Membership
 
-struct RemoveNode: AsyncParsableCommand {
+struct RemoveNode: AsyncParsableCommand, AsksForAbsence {
+  static let absence = ErrorCode.nodeUnknown
   static let configuration = CommandConfiguration(
     commandName: "remove-node",
     abstract: "Remove a node that left, or that is gone.",
@@ -27,6 +28,10 @@ struct RemoveNode: AsyncParsableCommand {
   var reason = ""
   @OptionGroup var budgets: BudgetOption
   @OptionGroup var confirmation: ConfirmationOptions
+
+  func validate() throws {
+    if node.isEmpty { throw ValidationError("the node's name is empty") }
+  }
 
   func run() async throws {
     // A forced removal without a reason is refused anyway, so no effects are shown.

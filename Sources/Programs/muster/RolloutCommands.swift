@@ -23,7 +23,8 @@ struct RolloutOptions: ParsableArguments {
   var reason = ""
 
   func begin(
-    _ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil, deletesEmptyDirs: Bool = false
+    _ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil, deletesEmptyDirs: Bool = false,
+    unchanged: (String) -> Void = Terminal.noteUnchanged
   ) async throws {
     var plan = plan
     plan.isForced = force
@@ -31,7 +32,7 @@ struct RolloutOptions: ParsableArguments {
     var request = RolloutRequest(.begin(plan, isDryRun: isDryRun), reason: reason)
     // A dry run names those pods.
     request.deletesEmptyDirs = deletesEmptyDirs || isDryRun
-    try await agent.follow(request)
+    try await agent.follow(request, unchanged: unchanged)
   }
 }
 
@@ -44,11 +45,19 @@ struct EmptyDirOption: ParsableArguments {
 }
 
 extension LocalAgent {
-  func follow(_ request: RolloutRequest) async throws {
+  func follow(_ request: RolloutRequest, unchanged: (String) -> Void = Terminal.noteUnchanged)
+    async throws
+  {
     try await ProgressStream.follow(
       API.rollOut(request), of: client, timeout: .seconds(7 * 86_400),
       lost: "the agent here ended. A rollout that has begun goes on; see: muster rollout",
-      interrupted: "the cluster goes on with it; see: muster rollout")
+      interrupted: "the cluster goes on with it; see: muster rollout", unchanged: unchanged)
+  }
+
+  /// Returns the cluster's state, as this node knows it now.
+  func state() async throws -> Cluster {
+    let history = try await HistoryReader.open(directory).history
+    return try history.state(at: history.head)
   }
 }
 
@@ -105,6 +114,9 @@ struct UpgradeCommand: AsyncParsableCommand {
         throw Failure("this node is a worker; run the command on a control-plane node", .refused)
       }
       let set = try await source.fetch(release, into: store, after: current)
+      if set == current, try await agent.state().runsEverywhere(set) {
+        return Terminal.noteUnchanged("all nodes have \(set.summary)")
+      }
       plan.directory = "\(set.release)"
       plan.changes = [Setting(SettingKey.programs, "\(set)")]
       Terminal.note("the other nodes fetch \(set.summary)")
@@ -126,6 +138,9 @@ struct UpgradeCommand: AsyncParsableCommand {
       try await command.run()
     }
     try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)
+    if !options.dryRun, PublicKubectl.exists {
+      await PublicKubectl.update(from: agent.directory)
+    }
   }
 }
 

@@ -16,7 +16,7 @@ extension SettingDefinition {
   fileprivate static let changeable = SettingTable.named.filter { $0.setBy == nil }
 
   /// False also for an archive, which `unset` removes but another command makes.
-  fileprivate var isSettable: Bool { setBy == nil && !syntax.summary.hasPrefix("set by") }
+  var isSettable: Bool { setBy == nil && !syntax.summary.hasPrefix("set by") }
 
   fileprivate var helpLine: String { "\(name): \(syntax.summary)\n    \(help)" }
 
@@ -40,6 +40,7 @@ struct SetCommand: AsyncParsableCommand {
 
         muster set kubelet.max-pods=200 kube-apiserver.event-ttl=2h
         muster set voters=5
+        muster set --file cluster.conf --dry-run
       """)
 
   /// What `muster help settings` prints.
@@ -99,31 +100,50 @@ struct SettingOptions: ParsableArguments {
     name: [.long, .customShort("y")], help: "Skip the countdown before a loss of availability.")
   var yes = false
 
-  /// Changes one setting of the policy, or any number of the others.
+  @Flag(help: "With --dry-run, exit with 9 if something would change.")
+  var exitCode = false
+
+  /// The exit code of a dry run that finds a difference.
+  private static let wouldChange = ExitCode(9)
+
+  func validate() throws {
+    if exitCode, !rollout.dryRun { throw ValidationError("--exit-code needs --dry-run") }
+  }
+
+  /// Changes the settings of Kubernetes in one rollout, and then those of the policy.
   func change(_ given: [GivenSetting], _ agent: LocalAgent) async throws {
     var keys: Set<String> = []
+    var policy: [(row: PolicyRow, value: String)] = []
+    var others: [GivenSetting] = []
     for one in given {
       let key = one.setting.key
       guard keys.insert(key).inserted else { throw one.failure("\(quoted(key)) is named twice") }
+      if let row = PolicyRow(named: key) {
+        let value = one.setting.value ?? row.value(Policy())
+        if let why = row.problem(with: value) { throw one.failure(why) }
+        policy.append((row, value))
+      } else {
+        others.append(one)
+      }
     }
-    if given.count == 1, let row = PolicyRow(named: given[0].setting.key) {
-      try await changePolicy(row, given[0], agent)
-    } else {
-      try await rollOut(given, agent)
+    var isChange = others.isEmpty ? false : try await rollOut(others, agent)
+    for (row, value) in policy where try await PolicySetter(agent, self).set(row, to: value) {
+      isChange = true
     }
-  }
-
-  private func changePolicy(_ row: PolicyRow, _ given: GivenSetting, _ agent: LocalAgent)
-    async throws
-  {
-    let value = given.setting.value ?? row.value(Policy())
-    if let why = row.problem(with: value) { throw given.failure(why) }
-    try await PolicySetter(agent, self).set(row, to: value)
+    guard isChange else { return Terminal.noteUnchanged("the cluster has these settings") }
+    if exitCode { throw Self.wouldChange }
   }
 
   /// Sends the files that settings name, and rolls the settings out.
-  private func rollOut(_ given: [GivenSetting], _ agent: LocalAgent) async throws {
-    var checked = try given.map { try $0.checked() }
+  /// - Returns: whether a value is new, or in a dry run would be.
+  private func rollOut(_ given: [GivenSetting], _ agent: LocalAgent) async throws -> Bool {
+    let store = SettingFiles(agent.directory, as: .controlPlane)
+    let namesFiles = given.contains { SettingKey.namesFile($0.setting.key) }
+    // Without the log, as on a worker, the agent refuses the change in its own words.
+    let setup = namesFiles ? try? await agent.state().setup : nil
+    var checked = try given.map { one in
+      try one.checked(after: SettingKey.fileDigest(in: setup?[one.setting.key]).flatMap(store.read))
+    }
     let namesTarget = checked.contains {
       $0.change.key == SettingKey.backupTarget && $0.change.value != nil
     }
@@ -132,14 +152,15 @@ struct SettingOptions: ParsableArguments {
       checked += try await BackupSettings.prepare(for: checked.map(\.change), agent).map {
         try $0.checked()
       }
-      earlier = try await BackupSettings.setup(of: agent)
+      earlier = try await agent.state().setup
     }
     let files = rollout.dryRun ? [] : checked.compactMap(\.file)
-    let store = SettingFiles(agent.directory, as: .controlPlane)
     let new = files.map(SettingFiles.digest).filter { store.read($0) == nil }
     for bytes in files { _ = try await agent.client.call(API.storeSettingFile(bytes)) }
+    var isChange = true
     do {
-      try await rollout.begin(RolloutPlan(changing: checked.map(\.change)), agent)
+      let plan = RolloutPlan(changing: checked.map(\.change))
+      try await rollout.begin(plan, agent) { _ in isChange = false }
     } catch  where [.usage, .refused].contains(error.exitStatus) {
       await discard(new, agent)
       throw GivenSetting.locating(error, among: given)
@@ -149,6 +170,7 @@ struct SettingOptions: ParsableArguments {
       throw error
     }
     if let earlier { try await BackupSettings.takeFirstBackup(since: earlier, agent) }
+    return isChange
   }
 
   /// The files of a refused change may have passwords, and would go into every backup.
@@ -168,24 +190,34 @@ struct GetCommand: AsyncParsableCommand {
     commandName: "get", abstract: "Show the settings of the whole cluster.",
     discussion: """
       With a key it prints only the value, and exits with 1 if there is none. For objects of \
-      Kubernetes: muster kubectl get.
+      Kubernetes: muster kubectl get. The format settings is a file for muster set --file, \
+      without secrets.
 
       Examples:
 
         muster get
         muster get voters
         muster get dns.zones --content
+        muster get -o settings > cluster.conf
       """)
+
+  enum Format: String, ExpressibleByArgument, CaseIterable {
+    case pretty, json, yaml, settings
+  }
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var moment: AtOption
-  @OptionGroup var output: OutputOptions
+  @Option(name: formatNames(), help: "How to print it.")
+  var format = Format.pretty
   @Argument(help: "One setting.", completion: .list(SettingTable.named.map(\.name)))
   var key: String?
   @Flag(help: "Print the file that the setting names, in place of its digest.")
   var content = false
 
   func validate() throws {
+    if format == .settings, key != nil {
+      throw ValidationError("-o settings prints all settings; leave out the key")
+    }
     guard content else { return }
     if key == nil { throw ValidationError("--content needs a setting, like dns.zones") }
     if origin.file != nil {
@@ -194,7 +226,9 @@ struct GetCommand: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let list = SettingList(try moment.state(try await origin.open()))
+    let cluster = try moment.state(try await origin.open())
+    if format == .settings { return Terminal.out(SettingsFile.text(of: cluster)) }
+    let list = SettingList(cluster)
     guard let key else { return try show(list, pretty: list.pretty) }
     guard let value = list.settings[key] else { throw absence(of: key) }
     guard content else { return try show([key: value], pretty: value + "\n") }
@@ -203,7 +237,7 @@ struct GetCommand: AsyncParsableCommand {
   }
 
   private func show(_ answer: some Encodable, pretty: String) throws {
-    Terminal.out(try AnswerRenderer.text(answer, pretty: pretty, format: output.format.rawValue))
+    Terminal.out(try AnswerRenderer.text(answer, pretty: pretty, format: format.rawValue))
   }
 
   private func absence(of key: String) -> Failure {

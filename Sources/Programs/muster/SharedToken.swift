@@ -32,11 +32,12 @@ struct SharedToken {
   init(chosen token: String) throws { secret = try JoinString.token(chosen: token) }
 
   /// Has the cluster admit its holders for an hour, unless it has ever done so.
-  func invite(by agent: LocalAgent) async throws {
-    let history = try await HistoryReader.open(agent.directory).history
-    guard try history.state(at: history.head).token(secret: Digest(secret: secret)) == nil else {
-      return Terminal.note(
+  /// - Returns: whether the invitation is new.
+  func invite(by agent: LocalAgent) async throws -> Bool {
+    guard try await agent.state().token(secret: Digest(secret: secret)) == nil else {
+      Terminal.note(
         "that token was made an invitation before, which lasts an hour. See: muster token list")
+      return false
     }
     let request = InvitationRequest(
       command: CommandID.generate().description, uses: 0, ttlSeconds: Self.lifetime.wholeSeconds,
@@ -44,6 +45,7 @@ struct SharedToken {
       token: secret)
     _ = try await agent.client.append(API.invite(request), timeout: .seconds(30))
     Terminal.note("machines with that token can join for an hour")
+    return true
   }
 
   /// Returns the connection string, once the server has proved that it knows the secret.

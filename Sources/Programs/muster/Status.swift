@@ -31,9 +31,17 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   @OptionGroup var origin: HistoryOrigin
   @OptionGroup var moment: AtOption
-  @Option(name: formatNames(), help: "How to print it.")
-  var format = Format.pretty
-  @Flag(name: [.long, .customShort("w")], help: "Wait until a leader confirms the state.")
+  @Option(name: formatNames(), help: ArgumentHelp("How to print it.", valueName: "format"))
+  var chosenFormat = Format.pretty
+  @Flag(help: "The same as -o yaml, as in MicroK8s.")
+  var yaml = false
+  @Option(
+    name: .shortAndLong,
+    help: ArgumentHelp("Print only enabled or disabled, for this add-on.", valueName: "name"))
+  var addon: String?
+  @Flag(
+    name: [.long, .customShort("w")],
+    help: "Wait until a leader confirms the state, and kubectl works here.")
   var waitReady = false
   @Flag(help: "Wait until all voters and the datastore are well, so that a node may be restarted.")
   var waitAvailable = false
@@ -49,11 +57,14 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   var consistent = false
 
   private var agent: LocalAgent { origin.agent }
+  private var format: Format { yaml ? .yaml : chosenFormat }
+  /// MicroK8s takes `all` for the whole status.
+  private var oneAddOn: String? { addon == "all" ? nil : addon.map(AddOnOptions.standardName) }
 
   func validate() throws {
-    if isHistorical, waitReady || waitAvailable || consistent {
+    if isHistorical, waitReady || waitAvailable || consistent || addon != nil {
       throw ValidationError(
-        "--at and --file exclude --wait-ready, --wait-available and --consistent")
+        "--at and --file exclude --wait-ready, --wait-available, --consistent and --addon")
     }
   }
 
@@ -68,13 +79,22 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     }
     if waitAvailable { try await waitUntilAvailable() }
     do {
-      Terminal.out(
-        waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30)))
+      let text = waitReady ? try await answerWhenReady() : try await answer(timeout: .seconds(30))
+      if let oneAddOn {
+        Terminal.out(try await isEnabled(oneAddOn) ? "enabled\n" : "disabled\n")
+      } else {
+        Terminal.out(text)
+      }
       KubernetesCommand.noteIfStopped(agent.directory)
     } catch let error as NotRunning {
       Terminal.out(notRunning(error))
       throw ExitCode.failure
     }
+  }
+
+  private func isEnabled(_ name: String) async throws -> Bool {
+    if AddOnOptions.alwaysOn.contains(name) { return true }
+    return try await agent.client.status(timeout: .seconds(30)).addons?.contains(name) == true
   }
 
   /// Whether a person reads the output.
@@ -92,11 +112,12 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       timeout: timeout + (consistent ? limit : .zero))
   }
 
-  /// Retries until an agent is ready to answer or the time is over.
+  /// Retries until an agent is ready to answer and kubectl works, or the time is over.
   private func answerWhenReady() async throws -> String {
     let end = timeout.flatMap { $0 == .zero ? nil : Deadline(after: $0) }
     // A script may have started the first agent a moment ago.
     var adviceTime: Deadline? = Deadline(after: .seconds(3))
+    var lastReported = ""
     while true {
       if adviceTime?.hasPassed == true, agent.directory.isFresh {
         Terminal.note("waiting: \(NotRunning(directory: agent.directory))")
@@ -105,7 +126,16 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       let left = end.map { max($0.remaining, .seconds(1)) } ?? .seconds(60)
       do {
         let wait = Duration.seconds(left.wholeSeconds)
-        return try await answer(wait: wait, timeout: wait + .seconds(10))
+        let obstacle = try await kubectlObstacle()
+        let text = try await answer(wait: wait, timeout: wait + .seconds(10))
+        guard let obstacle else { return text }
+        if end?.hasPassed == true {
+          throw Failure("timed out: \(obstacle). See: muster doctor", .timedOut)
+        }
+        if exchange(&lastReported, with: obstacle) != obstacle {
+          Terminal.note("waiting: \(obstacle)")
+        }
+        try await Task.sleep(for: .milliseconds(400))
       } catch {
         let mayPass = error is NotRunning || (error as? APIError)?.exitCode == .timedOut
         guard mayPass, end?.hasPassed != true else {
@@ -115,6 +145,24 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       }
       try await Task.sleep(for: .milliseconds(100))
     }
+  }
+
+  /// Returns why kubectl does not work here yet; nil if it does, or if Kubernetes is not to run.
+  private func kubectlObstacle() async throws -> String? {
+    let answer: ComponentsAnswer
+    do {
+      answer = try await agent.client.call(API.components.with(.brief), timeout: .seconds(10))
+    } catch let error as APIError where error.exitCode != .timedOut {
+      // The agent runs no Kubernetes.
+      return nil
+    } catch let error as Failure where error.exitCode == .timedOut {
+      return "the agent does not answer in time"
+    }
+    if answer.components.contains(where: { $0.state == .stopped }) { return nil }
+    if answer.components.contains(where: { $0.name == Component.apiserver.rawValue }) {
+      return answer.apiserverObstacle
+    }
+    return await Kubectl.reachesAPIServer(agent.directory) ? nil : "no API server answers"
   }
 
   /// Waits until nothing prevents the restart of another node.

@@ -51,7 +51,7 @@ struct TokenCommand: AsyncParsableCommand {
     func run() async throws {
       let appended = try await agent.client.append(
         API.revoke.of(id).with(.command, CommandID.generate()), timeout: timeout.duration)
-      Terminal.out("token \(id) was revoked at index \(appended.last).\n")
+      Terminal.report(appended, "token \(id) was revoked at index \(appended.last)")
     }
   }
 }

@@ -25,6 +25,9 @@ struct UserCommand: AsyncParsableCommand {
         Without --namespace, a role holds everywhere, and edit is as strong as admin: its pods can \
         take over the nodes.
 
+        To renew a kubeconfig, repeat the command. The earlier one works until its own end, and \
+        muster user revoke ends both.
+
         Examples:
 
           muster user add backup-job --role view --ttl 90d > backup-job.conf
@@ -55,6 +58,7 @@ struct UserCommand: AsyncParsableCommand {
       try Terminal.makeOutputPrivate()
       let user = try await agent.client.call(API.addUser(request), timeout: .seconds(30))
       Terminal.out(user.kubeconfig)
+      await PublicKubectl.update(from: agent.directory)
       for warning in user.warnings { Terminal.note("warning: \(warning)") }
       if role == .edit, names.isEmpty {
         Terminal.note("note: edit in all namespaces is as strong as admin. --namespace limits it.")
@@ -97,7 +101,8 @@ struct UserCommand: AsyncParsableCommand {
     }
   }
 
-  struct RevokeUser: AsyncParsableCommand {
+  struct RevokeUser: AsyncParsableCommand, AsksForAbsence {
+    static let absence = ErrorCode.userUnknown
     static let configuration = CommandConfiguration(
       commandName: "revoke", abstract: "End the rights of a user's kubeconfig.",
       discussion: """
@@ -111,6 +116,10 @@ struct UserCommand: AsyncParsableCommand {
     var name: String
     @Option(help: .reason)
     var reason = ""
+
+    func validate() throws {
+      if name.isEmpty { throw ValidationError("the user's name is empty") }
+    }
 
     func run() async throws {
       let route = API.revokeUser.with(.name, name).with(.reason, reason)

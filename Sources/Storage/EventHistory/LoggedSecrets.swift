@@ -95,7 +95,7 @@ extension Setting {
   private static let credentialEndings = ["-header", "-password", "-secret", "-token"]
 
   /// Whether the value is free text that may be a password. Unknown flags of Traefik count.
-  var mayBeSecret: Bool {
+  package var mayBeSecret: Bool {
     guard let value, value != Envelope.redactedText, TypedValue.truth(value) == nil,
       SettingKey.fileDigest(in: value) == nil
     else { return false }

@@ -37,6 +37,27 @@ import Testing
     #expect(worker.workerToken == chosen && roles(of: chosen) == [.worker] && worker.token == nil)
   }
 
+  @Test("A chosen secret gets its open invitation again, but only on the same terms")
+  func repeated() async throws {
+    let chosen = "0123456789abcdef0123456789abcdef"
+    let first = try await invite { $0.token = chosen }
+    let second = try await invite { $0.token = chosen }
+    #expect(second.isUnchanged == true && second.id == first.id)
+    #expect(second.workerToken == first.workerToken && roles(of: first.workerToken) == [.worker])
+    let others: [(inout InvitationRequest) -> Void] = [
+      { $0.role = "worker" }, { $0.uses = 2 }, { $0.ttlSeconds = 3600 },
+    ]
+    for change in others {
+      await #expect(throws: APIError.self) {
+        try await invite {
+          $0.token = chosen
+          change(&$0)
+        }
+      }
+    }
+    #expect(agents.log.cluster.lastIndex == first.index)
+  }
+
   @Test("A wrong request appends nothing")
   func refusals() async throws {
     let index = agents.log.cluster.lastIndex

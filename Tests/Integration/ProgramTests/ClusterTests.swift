@@ -222,7 +222,7 @@ extension Program {
           try await nodes[1].status().masters == ["\(nodes[1].address):19001"]
         }
         try await nodes[1].succeed("remove-node", "n1")
-        #expect(try await nodes[1].run("leave").code == 1)
+        #expect(try await nodes[1].run("leave").isUnchanged)
         let worker = try await sandbox.startNode("w1")
         try await nodes[1].admit(worker, worker: true)
         let last = try await nodes[1].run("leave")

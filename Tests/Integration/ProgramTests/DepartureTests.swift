@@ -86,9 +86,9 @@ extension Program {
         let local = try await worker.run("leave", "--local")
         #expect(local.code == 0 && local.err.contains("muster remove-node w1"), "\(local)")
         #expect(try await worker.status().nodes.map(\.name) == ["w1"])
-        // Now the node is alone, and cannot leave again.
+        // Now the node is alone, and has nothing to leave.
         let again = try await worker.run("leave", "--local")
-        #expect(again.code == 1 && again.err.contains("nothing to leave"), "\(again)")
+        #expect(again.isUnchanged && again.err.contains("nothing to leave"), "\(again)")
         for node in nodes.dropFirst() { try node.launch() }
         try await eventually("n2 has a leader again") { try await nodes[1].run("status").code == 0 }
         try await nodes[1].succeed(
@@ -173,9 +173,9 @@ extension Program {
           let status = try await leader.run("status")
           return status.code == 1 && status.err.contains("\(userName)@\(others[0].name)")
         }
-        // A second removal is refused, and says who removed the node.
+        // A second removal changes nothing, and says who removed the node.
         let again = try await others[0].run("remove-node", leader.name)
-        #expect(again.code == 6 && again.err.contains("removed by \(userName)@"), "\(again)")
+        #expect(again.isUnchanged && again.err.contains("removed by \(userName)@"), "\(again)")
       }
     }
 

@@ -42,7 +42,7 @@ extension ProgramInTrouble {
             && status.pending == nil
         }
         let again = try await caller.run("maintenance", "exit", leader.name)
-        #expect(again.code == 1 && again.err.contains("not in maintenance"), "\(again)")
+        #expect(again.isUnchanged && again.err.contains("not in maintenance"), "\(again)")
         let types = try await caller.events().map(\.type)
         #expect(types.contains("maintenance.entered") && types.contains("maintenance.exited"))
       }

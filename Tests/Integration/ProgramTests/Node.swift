@@ -48,7 +48,9 @@ final class Node {
       guard agent?.process.isRunning == true else {
         throw Program.TimeoutError(description: "the agent of \(name) ended: \(log)")
       }
-      return try await run("status", "--wait-ready", "--timeout", "1s").code == 0
+      // This build's --wait-ready would also wait for an API server, which a test may keep down.
+      let flag = program == Program.executable ? "--consistent" : "--wait-ready"
+      return try await run("status", flag, "--timeout", "1s").code == 0
     }
   }
 

@@ -41,7 +41,7 @@ extension Program {
         let nodes = Dictionary(uniqueKeysWithValues: sandbox.nodes.map { ($0.name, $0) })
         let node = try #require(nodes["n1"])
         try await eventually("all nodes of release \(release) are there") {
-          guard try await node.run("status", "--wait-ready", "--timeout", "1s").code == 0 else {
+          guard try await node.run("status", "--consistent", "--timeout", "1s").code == 0 else {
             return false
           }
           let status = try await node.status()

@@ -213,19 +213,19 @@ extension Program {
       }
     }
 
-    @Test("A single node cannot leave, remove itself, or remove an unknown node")
+    @Test("A single node stays as it is after a leave, and after a removal of any node")
     func alone() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
         let before = try await node.status()
         for words in [["leave"], ["leave", "--local"]] {
           let leave = try await node.run(words)
-          #expect(leave.code == 1 && leave.err.contains("nothing to leave"), "\(leave)")
+          #expect(leave.isUnchanged && leave.err.contains("nothing to leave"), "\(leave)")
         }
         let itself = try await node.run("remove-node", "n1", "--force", "--reason", "test")
         #expect(itself.code == 3, "\(itself)")
         let unknown = try await node.run("remove-node", "n9")
-        #expect(unknown.code == 6, "\(unknown)")
+        #expect(unknown.isUnchanged, "\(unknown)")
         let after = try await node.status()
         #expect((after.cluster, after.index) == (before.cluster, before.index))
       }

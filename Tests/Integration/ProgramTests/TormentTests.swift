@@ -256,7 +256,7 @@ private final class ChaosCluster {
     try await restoreNodes()
     let again = try await node.run(["leave", "--yes", "--timeout", "60s"])
     // The node may have left in the meantime, and then is a cluster of its own.
-    #expect(again.code == 0 || again.code == 1, "\(node.name) could not leave: \(leave)\(again)")
+    #expect(again.code == 0, "\(node.name) could not leave: \(leave)\(again)")
     setRole(node, .outside)
   }
 
@@ -275,7 +275,7 @@ private final class ChaosCluster {
       let again = try await other.run([
         "remove-node", node.name, "--force", "--reason", "torment", "--yes", "--timeout", "60s",
       ])
-      #expect([0, 6].contains(again.code), "\(node.name) stays: \(remove)\(again)")
+      #expect(again.code == 0, "\(node.name) stays: \(remove)\(again)")
     } else {
       try node.launch()
     }

@@ -16,7 +16,7 @@ package struct InvitationOperation: Sendable {
 
   package init(_ node: any InvitationAccess) { self.node = node }
 
-  /// Issues an invitation.
+  /// Issues an invitation, unless the cluster has just that one.
   package func invite(_ request: InvitationRequest, actor: String, timeout: Duration) async throws
     -> Invitation
   {
@@ -25,6 +25,11 @@ package struct InvitationOperation: Sendable {
     let draw = InvitationRules.Draw(
       id: TokenID(Random.number()), secrets: (hex(Random.bytes(16)), hex(Random.bytes(16))))
     let new = try InvitationRules.draft(for: request, from: draw, at: replica.time)
+    if let known = await existing(like: new, for: id, on: replica) {
+      var answer = invitation(new, issued: known.issued, at: known.index)
+      answer.isUnchanged = true
+      return answer
+    }
     let draft = node.invitationDrafts.withLock { $0.keep(new, for: id) }
 
     let outcome = await replica.submit(
@@ -34,13 +39,28 @@ package struct InvitationOperation: Sendable {
     let index = try outcome.appended().last
     // A machine may present the secret to this node at once.
     await replica.waitForEvent(after: index - 1, timeout: .seconds(1))
+    return invitation(draft, issued: draft.token, at: index)
+  }
 
+  /// Returns the invitation of another command. Without a confirmed state, the leader decides.
+  private func existing(
+    like draft: InvitationDraft, for id: CommandID, on replica: any ReplicaAccess
+  ) async -> Token? {
+    guard draft.request.token != nil, await replica.confirm(within: .seconds(2)) else { return nil }
+    let cluster = await replica.cluster()
+    guard cluster.recentCommands[id] == nil else { return nil }
+    return InvitationRules.existing(like: draft, in: cluster, at: node.clock.wall)
+  }
+
+  private func invitation(_ draft: InvitationDraft, issued: TokenIssued, at index: UInt64)
+    -> Invitation
+  {
     let addresses = [node.settings.clusterAddress] + node.settings.extraClusterAddresses
     return Invitation(
-      id: draft.token.id.description, index: index, token: draft.serverSecret,
+      id: issued.id.description, index: index, token: draft.serverSecret,
       workerToken: draft.workerSecret, check: node.certificateCheck,
-      addresses: addresses.map(\.description), uses: request.uses,
-      expires: draft.token.expires?.rfc3339)
+      addresses: addresses.map(\.description), uses: issued.uses,
+      expires: issued.expires?.rfc3339)
   }
 
   /// Returns a connection string that admits one node in that role.

@@ -9,7 +9,7 @@ enum InvitationRules {
   /// The random parts of an invitation.
   struct Draw {
     var id: TokenID
-    /// 32 hex digits each. A secret that the operator chose replaces the first.
+    /// 32 hex digits each. Both follow from a secret that the operator has chosen.
     var secrets: (first: String, second: String)
   }
 
@@ -23,20 +23,40 @@ enum InvitationRules {
     }
     if let chosen = request.token { try requireStrong(chosen) }
     let first = request.token ?? draw.secrets.first
+    let second = request.token.map(workerSecret(beside:)) ?? draw.secrets.second
 
     func secret(_ text: String, admitting roles: [NodeRole]) -> TokenIssued.Secret {
       TokenIssued.Secret(hash: Digest(secret: text), roles: roles)
     }
     // Without a role, the first secret admits any node, and the second only a worker.
     var secrets = [secret(first, admitting: role.map { [$0] } ?? [.controlPlane, .worker])]
-    if role == nil { secrets.append(secret(draw.secrets.second, admitting: [.worker])) }
+    if role == nil { secrets.append(secret(second, admitting: [.worker])) }
     return InvitationDraft(
       request: request,
       token: TokenIssued(
         id: draw.id, secrets: secrets, uses: request.uses,
         expires: now + .seconds(request.ttlSeconds)),
       serverSecret: role == .worker ? nil : first,
-      workerSecret: role == .worker ? first : role == nil ? draw.secrets.second : nil)
+      workerSecret: role == .worker ? first : role == nil ? second : nil)
+  }
+
+  /// The same request gets the same secret for workers, which does not reveal the chosen one.
+  private static func workerSecret(beside chosen: String) -> String {
+    String(Digest(secret: "worker token " + chosen).description.prefix(32))
+  }
+
+  /// Returns the open invitation that has the secrets, uses and lifetime of a draft.
+  static func existing(like draft: InvitationDraft, in cluster: Cluster, at now: Timestamp)
+    -> Token?
+  {
+    guard let (token, _) = draft.token.secrets.first.flatMap({ cluster.token(secret: $0.hash) }),
+      token.state(at: now, recorded: cluster.lastTime) == .active,
+      token.issued.secrets == draft.token.secrets, token.issued.uses == draft.token.uses,
+      let expires = token.issued.expires
+    else { return nil }
+    // Its event is a moment younger than its draft.
+    let difference = expires - token.time - .seconds(draft.request.ttlSeconds)
+    return difference.magnitude < .seconds(60) ? token : nil
   }
 
   /// Returns the only role that the request admits; nil if it admits both.

@@ -131,8 +131,14 @@ enum JoinMessages {
 
   static func alreadyJoined(_ name: String) -> ProgressLine {
     ProgressLine(
-      progress: "\(name) has already joined with this string; if another machine should join, run "
+      unchanged: "\(name) has already joined with this string; if another machine should join, run "
         + "the command there")
+  }
+
+  static func isMember(_ name: String, in path: String) -> ProgressLine {
+    ProgressLine(
+      unchanged: "\(name) is a member of that cluster, and the token is not spent. If this machine "
+        + "is a copy of \(name), stop its agent, move \(path) aside, and repeat the command")
   }
 
   static func asking(as role: RequestedRole, _ name: String, at host: Host) -> ProgressLine {

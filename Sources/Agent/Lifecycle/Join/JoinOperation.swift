@@ -36,7 +36,7 @@ package struct JoinOperation: Sendable {
       report(JoinMessages.contacting(connection))
       try await waitForSameJoin(connection, within: time)
     }
-    if hasJoined(by: connection) {
+    if hasJoined(by: connection) ? true : await isMember(as: join, by: connection) {
       try await waitForRole(within: time)
       try await waitForHooks()
       try await waitForVotes()
@@ -74,17 +74,11 @@ package struct JoinOperation: Sendable {
     switch node.phase {
     case .starting: throw APIError.agentIsStarting
     case .departed(let departure): throw APIError.departed(departure)
-    case .worker(let worker):
-      let servers = worker.endpoints.servers.map {
-        JoinRules.KnownNode(key: Digest($0.key), address: $0.cluster)
-      }
-      try await requireOtherCluster(connection, than: servers)
+    case .worker:
+      try await requireOtherCluster(connection)
       throw JoinMessages.isWorker
     case .controlPlane(let replica):
-      let members = replica.memberDirectory.members.map {
-        JoinRules.KnownNode(key: $0.key, address: $0.cluster.description)
-      }
-      if members.count > 1 { try await requireOtherCluster(connection, than: members) }
+      try await requireOtherCluster(connection)
       try JoinRules.requireAlone(node.file.nodeID, in: await replica.cluster())
     }
     try node.requireRoomToArchive()
@@ -92,9 +86,22 @@ package struct JoinOperation: Sendable {
     if !isForced { try await node.requireUnusedDatastore() }
   }
 
-  private func requireOtherCluster(_ connection: JoinString, than own: [JoinRules.KnownNode])
-    async throws
-  {
+  /// The nodes that may have issued a string of this node's cluster; none if it is alone there.
+  private var knownNodes: [JoinRules.KnownNode] {
+    switch node.phase {
+    case .starting, .departed: return []
+    case .worker(let worker):
+      return worker.endpoints.servers.map { .init(key: Digest($0.key), address: $0.cluster) }
+    case .controlPlane(let replica):
+      let members = replica.memberDirectory.members
+      guard members.count > 1 else { return [] }
+      return members.map { .init(key: $0.key, address: $0.cluster.description) }
+    }
+  }
+
+  private func requireOtherCluster(_ connection: JoinString) async throws {
+    let own = knownNodes
+    guard !own.isEmpty else { return }
     // The join is refused in any case. The key only chooses the advice.
     let key = (try? await node.fetchCertificate(of: connection))?.key
     guard JoinRules.isIssued(connection, withKey: key, by: own) else { return }
@@ -205,6 +212,21 @@ package struct JoinOperation: Sendable {
     // After a failure, the node may have its new node.json and not run.
     guard !node.intents.has(.join) else { return false }
     report(JoinMessages.alreadyJoined(node.name))
+    return true
+  }
+
+  /// Returns whether another node of this cluster issued the string, and this node has the role and
+  /// the name that the command asks for.
+  private func isMember(as join: LocalJoin, by connection: JoinString) async -> Bool {
+    let others = knownNodes.filter { $0.key != node.key }
+    let asked = RequestedRole(isWorker: join.worker, isArbiter: join.arbiter)
+    guard !others.isEmpty, asked == RequestedRole(of: node.file), join.name == nil,
+      [nil, node.name].contains(join.replaces), node.changes.current == nil,
+      // Without an answer, the join is refused, since this node has a cluster.
+      let key = (try? await node.fetchCertificate(of: connection))?.key,
+      JoinRules.isIssued(connection, withKey: key, by: others)
+    else { return false }
+    report(JoinMessages.isMember(node.name, in: node.settings.dataDirectory.path))
     return true
   }
 

@@ -87,8 +87,10 @@ enum RoleMessages {
   static func unchanged(_ member: Member, as role: RequestedRole, pending: String?) -> ProgressLine
   {
     let remark = pending.map { "\nIt does not serve yet: \($0)" } ?? ""
-    return ProgressLine(
-      output: "\(member.name) is \(title(of: role)) already (since index \(member.roleIndex)); "
-        + "nothing was changed.\(remark)")
+    let state = "\(member.name) is \(title(of: role))"
+    var line = ProgressLine(
+      output: "\(state) already (since index \(member.roleIndex)); nothing was changed.\(remark)")
+    line.unchanged = state
+    return line
   }
 }

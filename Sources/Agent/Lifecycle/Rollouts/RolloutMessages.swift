@@ -60,7 +60,11 @@ enum RolloutMessages {
 
   // MARK: Notes and results
 
-  static let nothingToChange = ProgressLine(output: "The cluster has these settings already.")
+  static let nothingToChange = ProgressLine(unchanged: "the cluster has these settings")
+
+  static func stays(_ rollout: Rollout) -> ProgressLine {
+    ProgressLine(unchanged: "\(rollout.title) is \(rollout.position.stage.rawValue)")
+  }
 
   static func defaultValue(_ change: Setting) -> ProgressLine {
     ProgressLine(progress: "the default is \(change.key)=\(change.summary)")

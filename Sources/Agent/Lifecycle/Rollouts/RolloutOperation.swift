@@ -138,11 +138,11 @@ package struct RolloutOperation: Sendable {
   private func steer(_ request: RolloutRequest, actor: String) async throws {
     // The leader may take a step in the same moment.
     for attempt in 1... {
-      guard let open = try await node.confirmedCluster(to: "steer it").setup.openRollout else {
+      guard let newest = try await node.confirmedCluster(to: "steer it").setup.rollout else {
         throw RolloutMessages.noneUnderWay
       }
-      guard let position = try RolloutRules.position(of: open, after: request.action, by: actor)
-      else { return }
+      guard let position = try RolloutRules.position(of: newest, after: request.action, by: actor)
+      else { return report(RolloutMessages.stays(newest)) }
       do {
         return try await node.append(
           .rolloutAdvanced(position), actor: actor, reason: request.reason)

@@ -35,8 +35,8 @@ enum RolloutRules {
       let change = setup.resolved(requested)
       if change != requested { defaults.append(change) }
       // An open rollout may still change the value.
-      let isInEffect = setup[change.key] == change.value && setup.openRollout == nil
-      if !isInEffect { result.changes.append(change) }
+      let isOpen = setup.openRollout?.plan.changes.contains { $0.key == change.key } == true
+      if isOpen || setup[change.key] != change.value { result.changes.append(change) }
     }
     result.components = RolloutPlan(changing: result.changes).components
     return (result, defaults)
@@ -128,17 +128,19 @@ enum RolloutRules {
     return notes + VoidFlags.notes(about: plan.changes, in: cluster.setup)
   }
 
-  /// Returns where a command takes an open rollout; nil if it is there already.
-  static func position(of open: Rollout, after action: RolloutRequest.Action, by actor: String)
+  /// Returns where a command takes the newest rollout; nil if it is there already.
+  static func position(of rollout: Rollout, after action: RolloutRequest.Action, by actor: String)
     throws -> RolloutPosition?
   {
-    switch (action, open.position.stage) {
-    case (.pause, .running): open.paused("\(actor) paused it")
+    switch (action, rollout.position.stage) {
+    case (.resume, .finished), (.abort, .aborted): nil
+    case (_, .finished), (_, .aborted): throw RolloutMessages.noneUnderWay
+    case (.pause, .running): rollout.paused("\(actor) paused it")
     case (.pause, .reverting): throw RolloutMessages.noPauseWhileReverting
-    case (.resume, .paused): open.resumed
+    case (.resume, .paused): rollout.resumed
     case (.abort, .reverting):
-      open.aborted("\(actor) had the rest go back at once. " + open.position.problem)
-    case (.abort, _): open.aborted("\(actor) aborted it")
+      rollout.aborted("\(actor) had the rest go back at once. " + rollout.position.problem)
+    case (.abort, _): rollout.aborted("\(actor) aborted it")
     default: nil
     }
   }

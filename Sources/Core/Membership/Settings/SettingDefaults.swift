@@ -69,6 +69,20 @@ extension KubernetesSetup {
 }
 
 extension Cluster {
+  /// Returns whether an upgrade to these programs has nothing left to do.
+  package func runsEverywhere(_ programs: ProgramSet) -> Bool {
+    guard setup.programs == programs, setup.openRollout == nil else { return false }
+    // After such an upgrade, some nodes may have another runtime than the others.
+    if let last = setup.rollout, last.plan.task == .upgrade,
+      last.plan.isForced || last.position.stage != .finished
+    {
+      return false
+    }
+    return nodes.allSatisfy {
+      !$0.isActive || [nil, programs.release].contains($0.record.kubernetes)
+    }
+  }
+
   /// Returns whether each node that runs muster has that release of it, or a later one.
   package func isUpgraded(to release: String) -> Bool {
     !nodes.contains {

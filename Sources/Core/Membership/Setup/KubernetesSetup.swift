@@ -172,8 +172,8 @@ extension KubernetesSetup {
     guard user.expires > now else { throw .policyInvalid("the user's time has passed already") }
     if let old = users[user.name]?.value, old.expires > now, !user.extends(old) {
       throw .setupRefused(
-        "\(user.name) has a kubeconfig until \(old.expires.rfc3339). Choose another name, or end "
-          + "that one: muster user revoke \(user.name)")
+        "\(user.name) has a kubeconfig until \(old.expires.rfc3339). To renew it, ask for the same "
+          + "role and namespaces. For other rights, first: muster user revoke \(user.name)")
     }
   }
 

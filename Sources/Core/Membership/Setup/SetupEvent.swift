@@ -122,6 +122,18 @@ package struct KubernetesUser: Hashable, Sendable {
     self.expires = expires
   }
 
+  /// Returns what the log has to hold for this new user, if it has an old one of that name.
+  ///
+  /// A valid user with the same rights keeps its id, so that its kubeconfig goes on working. Its
+  /// end moves only by more than a hundredth of the new lifetime: a script must not fill the log.
+  package func renewing(_ old: KubernetesUser?, at now: Timestamp) -> KubernetesUser {
+    guard var renewed = old, renewed.expires > now, renewed.role == role,
+      renewed.namespaces == namespaces
+    else { return self }
+    if expires - renewed.expires > (expires - now) / 100 { renewed.expires = expires }
+    return renewed
+  }
+
   /// Returns whether this is the same user with a later end.
   func extends(_ old: KubernetesUser) -> Bool {
     var same = old
