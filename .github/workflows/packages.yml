@@ -41,13 +41,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        # Only on 26.04 does muster load its own AppArmor profile.
+        include:
+          - {runner: ubuntu-24.04, builder: ubuntu-24.04}
+          - {runner: ubuntu-24.04-arm, builder: ubuntu-24.04-arm}
+          - {runner: ubuntu-26.04, builder: ubuntu-24.04}
+          - {runner: ubuntu-26.04-arm, builder: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with:
-          name: ${{ matrix.runner }}
+          name: ${{ matrix.builder }}
           path: packages
       - run: tools/release-steps/try --on-this-machine packages
