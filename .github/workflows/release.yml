@@ -1,4 +1,5 @@
-# For a version's tag: builds the packages, tries them, attaches them to the release, and publishes the manual's site.
+# For a version's tag: builds the packages, tries and signs them, and attaches them to the release. Then it publishes the
+# site, with the manual, the apt repository and install.sh.
 # Started by hand, it publishes only on request. See Sources/Development/Packaging.md.
 name: Release
 
@@ -29,18 +30,52 @@ jobs:
     timeout-minutes: 15
     permissions:
       contents: write
+    environment: release
     steps:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with:
+          pattern: ubuntu-*
           path: packages
           merge-multiple: true
+      - run: tools/release-steps/sign packages
+        env:
+          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
       - run: tools/release-steps/publish "$GITHUB_REF_NAME" packages
         env:
           GH_TOKEN: ${{ github.token }}
 
-  site:
+  repository:
     needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      pages: read
+    environment: release
+    outputs:
+      address: ${{ steps.pages.outputs.base_url }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: pages
+        uses: actions/configure-pages@v5
+      - run: tools/release-steps/gather releases
+        env:
+          GH_TOKEN: ${{ github.token }}
+      - run: tools/release-steps/repository "$ADDRESS" releases repository
+        env:
+          ADDRESS: ${{ steps.pages.outputs.base_url }}
+          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
+      - uses: actions/upload-artifact@v6
+        with:
+          name: repository
+          path: repository
+          if-no-files-found: error
+          overwrite: true
+
+  # A job of its own, so that nothing from PyPI runs on a machine that has the key.
+  site:
+    needs: repository
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -52,7 +87,13 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - uses: actions/checkout@v5
-      - run: tools/site
+      - run: tools/site --address "$ADDRESS"
+        env:
+          ADDRESS: ${{ needs.repository.outputs.address }}
+      - uses: actions/download-artifact@v7
+        with:
+          name: repository
+          path: .build/site
       - uses: actions/upload-pages-artifact@v4
         with:
           path: .build/site

@@ -12,6 +12,9 @@ from machines import DESK, LAB, run, write
 FOLDER = LAB / "mirror"
 ADDRESS = f"http://{DESK}:5000/mirror"
 ACME_HOST = "acme-staging-v02.api.letsencrypt.org"
+# Stands in for muster's published site. A test that needs it fills the folder.
+SITE_HOST = "muster.example"
+SITE = FOLDER / "site"
 KUBERNETES = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl"]
 
 
@@ -72,4 +75,6 @@ def locate(path: str) -> Path | None:
         return FOLDER / ("helm.sha256" if match[1] else "helm")
     if path == f"{ACME_HOST}/directory":
         return FOLDER / "acme-directory"
+    if path.startswith(f"{SITE_HOST}/") and ".." not in path:
+        return SITE / path.removeprefix(f"{SITE_HOST}/").lstrip("/")
     return None

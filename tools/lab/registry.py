@@ -20,7 +20,8 @@ from machines import DESK, ENVIRONMENT, LAB, run
 
 IMAGES = LAB / "images"
 # The test host answers for these with HTTPS. Only the machines of bare.py know that, and trust its certificate.
-PUBLIC_HOSTS = ["dl.k8s.io", "get.helm.sh", "github.com", "registry-1.docker.io", "registry.k8s.io", mirror.ACME_HOST]
+PUBLIC_HOSTS = ["dl.k8s.io", "get.helm.sh", "github.com", "registry-1.docker.io", "registry.k8s.io"]
+PUBLIC_HOSTS += [mirror.ACME_HOST, mirror.SITE_HOST]
 CERTIFICATE = LAB / "machines/desk/public.crt"
 # The same images, with that certificate and behind a password.
 PRIVATE_HOST = f"{DESK}:5443"

@@ -15,7 +15,7 @@ ALL_END_TO_END = f"{END_TO_END}.*"
 NO_END_TO_END = f"(?!{END_TO_END}).*"
 PLAYED_PAGES = (
     r".*::test_(first_application|one_machine|total_loss|board_nfs|certificates|routine_tasks|ingress_providers"
-    r"|unattended)"
+    r"|unattended|move_to_etcd)"
 )
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
@@ -25,11 +25,12 @@ RULES = [
     (r"\.ci/|\.github/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
     (r"tools/benchmarks/bench-load/", r"tools/benchmarks/bench-load"),
     (r"tools/fuzz", r"tools/fuzz-targets"),
+    (r"tools/site-files/hooks", r".*::test_install"),
     (r"tools/(bench|endurance|lint|check-links|ruff|site|record-release|test$|test-lanes)", NO_PART),
     (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
     (r"tools/command-reference", r"Program/ManualTests"),
     (r"tools/check-pins", r".*::test_pins"),
-    (r"tools/release-steps/", r".*/test_release_trial\.py::.*"),
+    (r"tools/release-steps/", r".*/test_(release_trial|install|install_script)\.py::.*"),
     (f"tools/lab/|{END_TO_END}", ALL_END_TO_END),
     (r"tools/package", f"{ALL_END_TO_END}|package|tools/package-files/stand-in"),
     (r"tools/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),
