@@ -58,7 +58,7 @@ extension Program {
 
     @Test(
       "An error in a file of settings has its line",
-      arguments: ["failover=maybe", "failover", "dns=no", "dns.zones=missing", "voters=5"])
+      arguments: ["failover=maybe", "failover", "dns=no", "dns.zones=missing", "voters=2"])
     func settingsFile(line: String) async throws {
       try await withSandbox { sandbox in
         let path = sandbox.directory.path + "/list"
