@@ -501,7 +501,7 @@ let layers: [Target] = [
     "Sources/Simulation/Simulator",
     [
       "Basics", "ControllerKit", "Datastore", "KubernetesObjects", "Linearizability", "Membership",
-      "Projections", "Raft", "Replication", "Schema", "VolumeRules",
+      "Notifications", "Projections", "Raft", "Replication", "Schema", "VolumeRules",
     ]),
   // Dead machines and floating addresses, on a model of the log and of Kubernetes.
   library(
@@ -679,8 +679,8 @@ let laws: [Target] = [
   tests(
     "Tests/Simulation/ShortSimulationTests",
     [
-      "Basics", "FailoverSimulator", "Membership", "Notifications", "Projections", "Raft",
-      "Replication", "Scenarios", "Simulator",
+      "Basics", "FailoverSimulator", "Membership", "Projections", "Raft", "Replication",
+      "Scenarios", "Simulator",
     ]),
   tests("Tests/Programs/TidyTests"),
 ]

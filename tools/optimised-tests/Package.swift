@@ -33,6 +33,7 @@ let package = Package(
     library("Basics", ["PlainText"]),
     library("Membership", ["Basics", hashTrees]),
     library("Projections", ["Membership"]),
+    library("Notifications", ["Projections"]),
     library("Datastore", ["Basics"]),
     library("Schema", ["Membership", "Raft", protobuf], exclude: ["Protos"]),
     library("Replication", ["Datastore", "Projections", "Schema", deques]),
@@ -42,7 +43,7 @@ let package = Package(
     library("VolumeRules", ["ControllerKit"]),
     library("NodeControllers", ["VolumeRules"]),
     library("Linearizability"),
-    library("Simulator", ["Linearizability", "VolumeRules"]),
+    library("Simulator", ["Linearizability", "Notifications", "VolumeRules"]),
     library("FailoverSimulator", ["NodeControllers", "Simulator"]),
     library("Scenarios", ["Simulator"]),
     .executableTarget(

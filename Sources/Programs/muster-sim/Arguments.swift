@@ -16,7 +16,11 @@ struct Arguments {
   var plant: PlantedBug?
   var datastoreBug: DatastoreBug?
   var volumeBug: VolumeWorld.Bug?
+  var alarmBug: AlarmBug?
   var hasObjects = false
+  /// Whether only the `OwnerTrial` runs, and for how many days without a fault.
+  var playsOwner = false
+  var idleDays: UInt64?
   var playsFailover = false
   var playsVolumes = false
   var without: [Feature] = []
@@ -46,6 +50,8 @@ struct Arguments {
     case "--digests": digests = true
     case "--shrink": shrinks = true
     case "--objects": hasObjects = true
+    case "--owner": playsOwner = true
+    case "--idle-days": (playsOwner, idleDays) = (true, number(1...100))
     case "--failover": playsFailover = true
     case "--volumes": playsVolumes = true
     case "--violent": shape = word
@@ -66,8 +72,12 @@ struct Arguments {
       plant = PlantedBug(rawValue: name)
       datastoreBug = DatastoreBug(rawValue: name)
       volumeBug = VolumeWorld.Bug(rawValue: name)
-      if plant == nil, datastoreBug == nil, volumeBug == nil {
+      alarmBug = AlarmBug(rawValue: name)
+      if alarmBug != nil {
+        playsOwner = true
+      } else if plant == nil, datastoreBug == nil, volumeBug == nil {
         var names = PlantedBug.allCases.map(\.rawValue) + DatastoreBug.allCases.map(\.rawValue)
+        names += AlarmBug.allCases.map(\.rawValue)
         names += VolumeWorld.Bug.allCases.map { "\($0.rawValue) (with --volumes)" }
         usage("--plant needs one of \(names.joined(separator: ", "))")
       }
@@ -110,6 +120,14 @@ struct Arguments {
     options.datastoreBug = datastoreBug
     if let absence { options.absenceShare = absence }
     return options
+  }
+
+  /// Returns what happens in the seed's `OwnerTrial`.
+  func faultPlan(_ seed: UInt64) -> FaultPlan {
+    guard let idleDays else { return FaultPlan(seed: seed) }
+    var plan = FaultPlan(servers: nodes ?? 3, [])
+    plan.length = idleDays * 86_400
+    return plan
   }
 
   /// Returns the seed's options with the changes from the command line.

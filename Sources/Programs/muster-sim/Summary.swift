@@ -1,6 +1,13 @@
 import Simulator
 
 extension Statistics {
+  /// How often the law of the `OwnerTrial` was tested, for people.
+  var ownerSummary: String {
+    let counts = owner.sorted { $0.key < $1.key }.map { "\n  \($0.key): \($0.value)" }
+    return "the owner, in \(seeds) worlds of \(simulated / second / 3600) simulated hours:"
+      + counts.joined()
+  }
+
   /// Returns a summary for people.
   /// - Parameter wall: The real duration in seconds.
   func summary(wall: Double) -> String {

@@ -18,7 +18,10 @@ func usage(_ problem: String?) -> Never {
     Each seed simulates one cluster: faults and requests for some time, then recovery.
       --seconds S, --millis MS  simulated time of faults and requests (default: 30 s)
       --minutes M               starts no further seed after M minutes of real time
-      --objects                 runs each node's datastore too, with clients and faulty files
+      --objects                 runs each node's datastore too, with clients and faulty files.
+                                Then tests in a second world that the owner hears of long faults
+      --owner                   runs only that second world
+      --idle-days D             runs it for D days without a fault: no message may come
       --failover                runs the rules for dead machines and floating addresses instead
       --volumes                 runs backups, moves and restores instead; try --seconds 7200
       --violent                 simulates clusters in which leaders fail all the time
@@ -46,6 +49,7 @@ if runCoreBenchmark(words[...]) { exit(0) }
 let arguments = Arguments(words)
 let start = ContinuousClock.now
 var total = Statistics()
+var ownerTotal = Statistics()
 var failures = 0
 var volumeCounts: [String: Int] = [:]
 var seed = arguments.first
@@ -75,12 +79,31 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
     seed += 1
     continue
   }
+  var hasFailed = false
+  defer {
+    if hasFailed { failures += 1 }
+    fflush(nil)
+    seed += 1
+  }
+  if arguments.playsOwner || arguments.hasObjects {
+    let trial = OwnerTrial(
+      seed: seed, plan: arguments.faultPlan(seed), bug: arguments.alarmBug,
+      trace: arguments.trace ? { print($0) } : nil)
+    ownerTotal.add(trial.world.statistics)
+    if let violation = trial.world.violation {
+      hasFailed = true
+      let shape = arguments.idleDays.map { "--idle-days \($0)" } ?? "--owner"
+      let plant = arguments.alarmBug.map { " --plant \($0)" } ?? ""
+      print("seed \(seed): \(violation)\n  replay: muster-sim --seed \(seed) \(shape)\(plant)")
+    }
+    if arguments.playsOwner { continue }
+  }
   let options = arguments.options(seed)
   let world = World.run(options, trace: arguments.trace ? { print($0) } : nil)
   total.add(world.statistics)
   if arguments.digests { print("\(seed) \(String(world.fingerprint, radix: 16))") }
   if let violation = world.violation {
-    failures += 1
+    hasFailed = true
     print("seed \(seed): failed after \(world.now / millisecond) ms: \(violation)")
     let drawn = arguments.seededOptions(seed)
     print("  replay: \(options.command(from: drawn, shape: arguments.shape))")
@@ -95,14 +118,13 @@ while arguments.end.map({ seed < $0 }) ?? (seed < .max) {
   if arguments.end == nil, total.seeds % 100 == 0 {
     print(total.summary(wall: seconds(since: start)))
   }
-  fflush(nil)
-  seed += 1
 }
 if arguments.playsFailover || arguments.playsVolumes {
   for (name, count) in volumeCounts.sorted(by: <) { print("\(name): \(count)") }
   print("\(seed - arguments.first) seeds")
 } else if !arguments.digests {
-  print(total.summary(wall: seconds(since: start)))
+  if ownerTotal.seeds > 0 { print(ownerTotal.ownerSummary) }
+  if !arguments.playsOwner { print(total.summary(wall: seconds(since: start))) }
 }
 if failures > 0 { print("\(failures) seeds failed") }
 exit(failures == 0 ? 0 : 1)

@@ -261,7 +261,8 @@ struct Disasters {
     do throws(Violation) {
       let tail = try own.disk.fold(through: Index(entries.count))
       let envelope = Envelope(
-        time: max(NodeClock.wall(at: now), tail.lastTime), command: world.workload.drawID(at: now),
+        time: max(NodeClock.wall(at: now), tail.lastTime),
+        command: world.workload.drawID(at: NodeClock.wall(at: now)),
         fingerprint: 0, actor: "operator", event: event)
       var image = SimulatedDisk.Image()
       image.entries = entries

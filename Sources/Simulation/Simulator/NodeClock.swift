@@ -21,7 +21,11 @@ package struct NodeClock {
   /// The true wall time at which the world starts, 2026-01-01, in milliseconds.
   static let epoch: Int64 = 1_767_225_600_000
 
-  func monotonic(at time: UInt64) -> UInt64 { base + (time - start) * rate / Self.parts }
+  /// The division comes first, since the product would overflow after five hours.
+  func monotonic(at time: UInt64) -> UInt64 {
+    let (whole, rest) = (time - start).quotientAndRemainder(dividingBy: Self.parts)
+    return base + whole * rate + rest * rate / Self.parts
+  }
 
   func clock(at time: UInt64) -> ClockReading {
     let wall = Self.wall(at: time).milliseconds + offset
@@ -34,7 +38,8 @@ package struct NodeClock {
     guard reading > base else { return start }
     // No deadline is months away.
     guard reading - base < 10_000_000 * second else { return .max }
-    return start + ((reading - base) * Self.parts + rate - 1) / rate
+    let (whole, rest) = (reading - base).quotientAndRemainder(dividingBy: rate)
+    return start + whole * Self.parts + (rest * Self.parts + rate - 1) / rate
   }
 
   /// Returns what a correct wall clock shows.

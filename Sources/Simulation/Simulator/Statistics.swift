@@ -33,6 +33,8 @@ package struct Statistics: Sendable, Equatable {
   package var refusals: [String: Int] = [:]
   /// What happened in the datastores, by name.
   package var objects: [String: Int] = [:]
+  /// How often an `OwnerTrial` has tested each part of its law.
+  package var owner: [String: Int] = [:]
   /// Frames received, by the receiver's role and the message's kind.
   package var coverage = [Int](repeating: 0, count: Self.roles.count * Self.kinds.count)
   /// The time from the end of the faults to recovery, in simulated nanoseconds, summed up.
@@ -93,6 +95,7 @@ package struct Statistics: Sendable, Equatable {
     unknownSeconds += other.unknownSeconds
     for (code, count) in other.refusals { refusals[code, default: 0] += count }
     objects.merge(other.objects, uniquingKeysWith: +)
+    owner.merge(other.owner, uniquingKeysWith: +)
     for pair in coverage.indices { coverage[pair] += other.coverage[pair] }
     recovery += other.recovery
     longestRecovery = max(longestRecovery, other.longestRecovery)

@@ -42,6 +42,7 @@ package enum Invariant: String, Sendable, CaseIterable {
   case switchOff = "a node that may be switched off is not needed for a write"
   case advice = "the printed advice ends in a write, and loses only what it names"
   case honestPast = "the past never looks better than it was"
+  case ownerHears = "the owner hears of each fault that lasts, and of its end"
   case expectation = "the expectations of a scenario hold"
 }
 

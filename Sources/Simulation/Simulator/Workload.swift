@@ -115,8 +115,8 @@ package struct Workload {
     return digest
   }
 
-  mutating func drawID(at time: UInt64) -> CommandID {
-    CommandID(at: NodeClock.wall(at: time), random: (dice.next(), dice.next()))
+  mutating func drawID(at time: Timestamp) -> CommandID {
+    CommandID(at: time, random: (dice.next(), dice.next()))
   }
 
   /// Creates a new invitation.

@@ -1,7 +1,7 @@
 // Simulated clients: they send requests to any node, and retry under the same id while the outcome
 // is unknown.
 
-import Basics
+package import Basics
 package import Membership
 import Raft
 import Replication
@@ -49,14 +49,15 @@ extension World {
   ///   - node: The only node to send it to; nil for any.
   ///   - limit: The maximum number of attempts; nil for no limit.
   ///   - timeout: How long each attempt waits for its answer; nil for a random time.
+  ///   - time: The time in its id; nil for the true one.
   /// - Returns: Its index in `operations`.
   @discardableResult
   package func ask(
     _ command: Command, at node: NodeID? = nil, maxAttempts limit: Int? = nil,
-    timeout: UInt64? = nil
+    timeout: UInt64? = nil, dated time: Timestamp? = nil
   ) -> Int {
-    let request = Request(
-      id: workload.drawID(at: now), command: command, actor: "client", reason: "it was time")
+    let id = workload.drawID(at: time ?? NodeClock.wall(at: now))
+    let request = Request(id: id, command: command, actor: "client", reason: "it was time")
     workload.add(
       ClientOperation(
         request: request, target: node, maxAttempts: limit, timeout: timeout, startTime: now))
@@ -86,7 +87,9 @@ extension World {
     workload.countAttempt(of: number)
     var request = operation.request
     if operation.target != nil { request.origin = node.id }
-    if options.plantedBug == .redrawsCommands { request.id = workload.drawID(at: now) }
+    if options.plantedBug == .redrawsCommands {
+      request.id = workload.drawID(at: NodeClock.wall(at: now))
+    }
     let (caller, deadline) = drawCaller(at: node, timeout: operation.timeout)
     workload.calls[caller] = .operation(number, known: invariants.acknowledged)
     if options.plantedBug == .losesRequests, workload.dice.chance(percent: 5) { return }

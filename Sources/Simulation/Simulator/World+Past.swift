@@ -32,9 +32,15 @@ extension World {
   private static let tolerance = UInt64(Trouble.delay.wholeSeconds) + 2
 
   /// Calls `body` with each time of an ascending list, and what the log says about it.
-  package func replayPast(at times: [Timestamp], _ body: (Timestamp, PastAvailability) -> Void) {
+  /// - Parameter readsNotes: False plants a bug: the notes about the whole cluster are left out.
+  package func replayPast(
+    at times: [Timestamp], readsNotes: Bool = true, _ body: (Timestamp, PastAvailability) -> Void
+  ) {
     var later = LaterEvidence()
     for (previous, event) in zip(history, history.dropFirst()) {
+      if !readsNotes, case .trouble(.ended(let note, _)) = event.envelope.event, note.node == nil {
+        continue
+      }
       later.add(event, after: previous.envelope.time)
     }
     var state = Cluster(remembersCommands: false)

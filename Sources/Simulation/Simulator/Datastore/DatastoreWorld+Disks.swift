@@ -89,7 +89,7 @@ extension DatastoreWorld {
 
   /// Returns whether a write finds no space, and tells the replica if that is news.
   func findsDiskFull(_ place: Int) -> Bool {
-    let isFull = faultsGoOn && now < nodes[place].fullUntil
+    let isFull = faultsGoOn && now < nodes[place].fullUntil || nodes[place].staysFull
     guard isFull != nodes[place].isBlocked else { return isFull }
     nodes[place].isBlocked = isFull
     if isFull { count("full disks") }

@@ -46,6 +46,8 @@ final class DatastoreWorld {
     var comparedIndex: Index = 0
     var slowUntil: UInt64 = 0
     var fullUntil: UInt64 = 0
+    /// Whether its disk is full although the random faults have ended.
+    var staysFull = false
     var trouble: (kind: DatastoreTrouble, end: UInt64)?
     /// Whether it has ended while its agent runs.
     var hasEnded = false
