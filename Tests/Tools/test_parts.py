@@ -56,7 +56,7 @@ class TableTests(unittest.TestCase):
 
     def test_the_guards_of_the_promises_are_in_the_default_tier(self):
         page = (TOOLS.parent / "Sources/Development/Development.md").read_text()
-        rows = page.split("| The README promises |")[1].split("\n\n")[0].splitlines()[2:]
+        rows = page.split("| Promise | Part |")[1].split("\n\n")[0].splitlines()[2:]
         default = {part.name.rpartition("::")[2] for part in TABLE if part.tier == "default"}
         self.assertTrue(rows)
         for row in rows:
