@@ -59,18 +59,18 @@ import Testing
 
   @Test("A disk is dead if it gives no block at all, and not for some bad ones")
   func badBlocks() async throws {
-    func isDead(_ isBad: @escaping @Sendable (stat, Int) -> Bool) async throws -> Bool {
+    func isDead(_ isBad: @escaping @Sendable (String, Int) -> Bool) async throws -> Bool {
       // Not every temporary directory allows direct reads.
       let disk = DirectAccess(flags: 0) { file, offset in
-        var status = stat()
-        return fstat(file, &status) == 0 && isBad(status, offset)
+        let path = try? FileManager.default.destinationOfSymbolicLink(atPath: "/dev/fd/\(file)")
+        return isBad(path ?? "", offset)
       }
       return try await directories.isDiskDead(by: disk)
     }
     try await shell("mkdir -p data-volumes/pvc-1; head -c 90000 /dev/zero >data-volumes/pvc-1/db")
     #expect(try await isDead { _, _ in true })
     #expect(try await !isDead { _, offset in offset == 0 })
-    #expect(try await !isDead { file, _ in file.st_nlink > 0 })
+    #expect(try await !isDead { path, _ in path.hasSuffix("/db") })
     #expect(try PathReader.names(in: base + "/data-volumes/pvc-1") == ["db"])
   }
 
