@@ -90,7 +90,8 @@ struct OutsideObserver {
   func hasWrites(at now: UInt64) -> Bool { now <= lastWrite + Self.longestPause }
 
   /// Takes all that the observer keeps broken now.
-  mutating func suffer(_ faults: [Harm], at now: UInt64) {
+  /// - Parameter hasBadDisk: Whether a disk is broken, which is no excuse for an outage.
+  mutating func suffer(_ faults: [Harm], hasBadDisk: Bool, at now: UInt64) {
     let harms = faults + (hasWrites(at: now) ? [] : [.outage])
     ended += current.filter { !harms.contains($0.harm) }
     current.removeAll { !harms.contains($0.harm) }
@@ -100,7 +101,7 @@ struct OutsideObserver {
       current.append(Period(harm: harm, since: since, until: now, excusedUntil: since + excuse))
     }
     let isPlanned =
-      !faults.isEmpty && current.allSatisfy { $0.harm == .outage || now < $0.excusedUntil }
+      !faults.isEmpty && !hasBadDisk && current.allSatisfy { $0.harm == .outage || now < $0.excusedUntil }
     if !isPlanned, !harms.isEmpty { expectsMessages = true }
     for place in current.indices {
       current[place].until = now

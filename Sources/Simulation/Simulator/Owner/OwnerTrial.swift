@@ -83,6 +83,8 @@ package final class OwnerTrial {
       world.nodes.last?.clock.offset = 0
     }
     world.run(for: 10 * second)
+    // The first client may have been refused, while a server was joining.
+    if world.truth.datastore == nil { carryOut(.foundDatastore) }
     let receivers = [SettingTable.rows.notifyURL.name, SettingTable.rows.pingURL.name]
     let file = "sha256:" + String(repeating: "0", count: 64)
     carryOut(.setUp(.settingsRecorded(receivers.map { Setting($0, file) })))
@@ -200,7 +202,7 @@ package final class OwnerTrial {
       }
     }
     if faults.contains(where: { !$0.kind.isPlanned }) { observer.expectsMessages = true }
-    observer.suffer(harms, at: world.now)
+    observer.suffer(harms, hasBadDisk: faults.contains(where: \.kind.isOfDisk), at: world.now)
     let running = agents.compactMap(\.self).filter { runs($0.node) }
     let complaint = observer.complaint(
       at: world.now, senderSince: senderSince.compactMap(\.self).min(),
@@ -210,9 +212,9 @@ package final class OwnerTrial {
 
   /// Asks `status --at` about the times in which the observer has suffered.
   private func judgePast() {
-    var moments = observer.badMoments[...]
-    let times = moments.map { NodeClock.wall(at: $0.time) }
     let start = world.now - time * second
+    var moments = observer.badMoments.filter { !plan.repeats(($0.time - start) / second) }[...]
+    let times = moments.map { NodeClock.wall(at: $0.time) }
     world.replayPast(at: times, readsNotes: bug != .trustsSilence) { _, past in
       guard let (moment, period) = moments.popFirst() else { return }
       let server = world.nodes.first { $0.name == period.harm.server }
