@@ -79,8 +79,9 @@ package struct Concern: Equatable, Sendable {
       fix: "on \(name): muster status", since: since)
     var concern = Concern(trouble, at: 0, impact: .quorum)
     let voters = silent.filter { cluster.voters.contains($0.id) }
+    // If a majority answers, something else has failed, too.
     concern.isExcused =
-      !voters.isEmpty
+      !voters.isEmpty && 2 * voters.count >= cluster.voters.count
       && voters.allSatisfy { voter in
         let key = Trouble.Key(Trouble.server, of: voter.name)
         let start = cluster.troubles[key]?.trouble.since ?? since

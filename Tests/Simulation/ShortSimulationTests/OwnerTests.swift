@@ -14,6 +14,15 @@ struct OwnerTests {
     #expect(world.statistics.owner["alarms due"] == 3)
   }
 
+  @Test("Maintenance does not excuse the outage that a hanging disk adds")
+  func diskBesideMaintenance() {
+    let faults = [
+      LongFault(.maintenance, at: 1, during: 20..<200),
+      LongFault(.hangingDisk, at: 0, during: 40..<190),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
   @Test("A server that is back from its reboot in time gives no message")
   func reboot() {
     let plan = FaultPlan(servers: 3, [LongFault(.reboot, at: 0, during: 20..<80)])
