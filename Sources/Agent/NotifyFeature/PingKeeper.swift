@@ -47,7 +47,7 @@ struct PingKeeper: Keeper {
   }
 
   private func isWorking(_ cluster: Cluster) async -> Bool {
-    await log.hasQuorum() && Ping.isAllowed(in: cluster, at: agent.clock.wall)
+    await log.takesWrites() && Ping.isAllowed(in: cluster, at: agent.clock.wall)
   }
 
   private mutating func ping(_ receiver: Receiver, at now: Instant) async {

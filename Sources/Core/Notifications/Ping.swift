@@ -2,7 +2,7 @@ package import Basics
 package import Membership
 package import Projections
 
-/// When a leader with a quorum calls `notify.ping`.
+/// When a leader whose cluster takes writes calls `notify.ping`.
 package enum Ping {
   /// The time between two calls.
   package static let interval: Duration = .seconds(60)

@@ -12,6 +12,8 @@ package protocol ControlPlaneAccess: ClusterLog, AnyObject {
   func isLeading() async -> Bool
   /// Returns whether this node knows a leader that can commit events.
   func hasQuorum() async -> Bool
+  /// Returns whether both Raft groups take writes, as far as this node observes them now.
+  func takesWrites() async -> Bool
   /// Returns a new reader of the incidents in this node's log.
   func makeIncidentFeed() -> any IncidentFeed
   /// Returns who caused an applied event.

@@ -19,6 +19,8 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
     hasLeader ? await availability()?.quorumHeld ?? true : false
   }
 
+  package func takesWrites() async -> Bool { await availability()?.verdict.takesWrites == true }
+
   package func makeIncidentFeed() -> any IncidentFeed { LogIncidentFeed(node: self) }
 
   package func actor(ofEvent index: UInt64) throws -> String {

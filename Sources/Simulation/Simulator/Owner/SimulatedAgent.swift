@@ -131,10 +131,15 @@ final class SimulatedAgent {
 
   // MARK: Pings
 
+  private var isWorking: Bool {
+    guard let health = node.running?.replica.observedHealth else { return false }
+    return HighAvailability(node.cluster, observedHealth: health).verdict.takesWrites
+      && Ping.isAllowed(in: node.cluster, at: clock.wall)
+  }
+
   private func ping() {
-    guard node.isLeader, clock.monotonic >= nextPing, hasQuorum,
-      Ping.isAllowed(in: node.cluster, at: clock.wall) || trial.bug == .pingsWithoutWrites,
-      trial.ping(from: node)
+    guard node.isLeader, clock.monotonic >= nextPing,
+      trial.bug == .pingsWithoutWrites ? hasQuorum : isWorking, trial.ping(from: node)
     else { return }
     nextPing = clock.monotonic + Ping.interval
   }
