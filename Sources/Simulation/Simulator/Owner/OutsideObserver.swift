@@ -101,7 +101,8 @@ struct OutsideObserver {
       current.append(Period(harm: harm, since: since, until: now, excusedUntil: since + excuse))
     }
     let isPlanned =
-      !faults.isEmpty && !hasBadDisk && current.allSatisfy { $0.harm == .outage || now < $0.excusedUntil }
+      !faults.isEmpty && !hasBadDisk
+      && current.allSatisfy { $0.harm == .outage || now < $0.excusedUntil }
     if !isPlanned, !harms.isEmpty { expectsMessages = true }
     for place in current.indices {
       current[place].until = now
