@@ -59,8 +59,9 @@ def test_unattended(package: Path) -> None:
         server.shell("muster status --wait-available --timeout 4m; muster health --wait --timeout 4m")
         state = f"muster token list; muster get; {PROCESSES} muster; cat /var/lib/muster/agent.yaml"
         before = [Machine(name).shell(state) for name in names]
-        list(pool.map(boot, names))
+        second = list(pool.map(boot, names))
     require("a second run changes nothing", before == [Machine(name).shell(state) for name in names])
+    require("and says so", all("unchanged: " in text for text in second))
     labelled = "muster kubectl get nodes -l node-role.kubernetes.io/edge,disk=ssd -o name | wc -l"
     expect("all have their labels", server, labelled, "3")
     refused("other labels get the right advice", server, "muster init --label disk=hdd", "kubectl label")

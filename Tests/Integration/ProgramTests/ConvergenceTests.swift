@@ -15,12 +15,14 @@ extension Program {
   struct ConvergenceTests {
     /// The commands that `twice` types.
     private static let states: Set = [
-      "add-node", "disable", "enable", "images remove", "init", "join", "kubernetes start",
+      "add-node", "disable", "enable", "images remove", "join", "kubernetes start",
       "kubernetes stop", "leave", "maintenance enter", "maintenance exit", "remove-node", "role",
       "rollout", "set", "start", "token revoke", "unset", "upgrade", "user revoke",
     ]
     /// Commands for a state that need containers, or a machine to switch off.
-    private static let statesOfPods: Set = ["fence", "images import", "stop", "volume move"]
+    private static let statesOfPods: Set = [
+      "fence", "images import", "init", "stop", "volume move",
+    ]
     /// The exceptions, which do their work each time.
     private static let acts: Set = [
       "backup", "bundle", "config", "datastore copy", "datastore credentials", "datastore export",
@@ -155,7 +157,6 @@ private final class RepeatingScript {
   }
 
   func install(from release: String) async throws {
-    try await again("init")
     try await again("upgrade \(release)")
     try await again("enable rbac")
     try await again("images remove web:1")
