@@ -99,7 +99,8 @@ package struct FaultPlan: Sendable {
       guard case .wrongClock(let step) = fault.kind, step < 0, fault.server == nil else {
         return false
       }
-      return fault.time.contains(moment + step.magnitude)
+      // muster sees the step at its next look.
+      return (fault.time.lowerBound...fault.time.upperBound + 1).contains(moment + step.magnitude)
     }
   }
 
