@@ -78,15 +78,16 @@ extension KeeperLaws {
     }
     node.log.append(.datastoreFounded(DatastoreFounded(voters: [NodeID(1)])))
     let changed = VersionSignal()
+    let records = BackupRecords(directory, raising: changed)
     let local = LocalBackups(directory)
     let scheduler = BackupScheduler(
       schedule: BackupSchedule(usualIn: directory.localBackups),
-      records: BackupRecords(directory, raising: changed), changed: changed, log: { node.log },
+      records: records, changed: changed, log: { node.log },
       takeBackup: {
         _ = try await local.prepare()
         try node.machine.work("backup")
       }, local: local)
-    return [scheduler]
+    return [scheduler, LedgerWatch(directory: directory, backups: records)]
   }
 
   /// The file could not be read at the start, and the ledger has changed since.
