@@ -65,7 +65,7 @@ struct Kubectl: AsyncParsableCommand {
   }
 
   /// Through a proxy without any server, kubectl would try for most of a minute.
-  static func reachesAPIServer(_ directory: DataDirectory) async -> Bool {
+  private static func reachesAPIServer(_ directory: DataDirectory) async -> Bool {
     // Without an agent that answers, there is no proxy either.
     let list = try? await LocalClient(directory).call(API.endpoints, timeout: .seconds(5))
     for address in (list?.servers ?? []).compactMap({ $0.apiserver.flatMap { Address($0) } })

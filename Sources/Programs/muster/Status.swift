@@ -162,7 +162,12 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     if answer.components.contains(where: { $0.name == Component.apiserver.rawValue }) {
       return answer.apiserverObstacle
     }
-    return await Kubectl.reachesAPIServer(agent.directory) ? nil : "no API server answers"
+    do {
+      let servers = try await agent.client.status(timeout: .seconds(10)).readyAPIServers
+      return servers == [] ? "no API server is ready" : nil
+    } catch  where error.exitStatus.mayPass {
+      return "\(error)"
+    }
   }
 
   /// Waits until nothing prevents the restart of another node.
