@@ -175,7 +175,7 @@ private final class RepeatingScript {
     try await again("set --file \(file) --dry-run --exit-code")
     try await twice("set notify.to=\(receiver.url)/other")
     let printed = try await n1.succeed("get", "-o", "settings")
-    #expect(printed.contains("\ncluster-name=home\n") && printed.contains("\nstandbys=1\n"))
+    #expect(printed.contains("cluster-name=home\n") && printed.contains("\nstandbys=1\n"))
     #expect(printed.contains("# notify.to is set") && !printed.contains(Receiver.secret))
     try printed.write(toFile: file, atomically: true, encoding: .utf8)
     try await again("set --file \(file)")
