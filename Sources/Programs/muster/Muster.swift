@@ -123,12 +123,14 @@ struct Muster: AsyncParsableCommand {
   }
 
   private static func run(_ command: any ParsableCommand) async throws {
-    let absence = (type(of: command) as? any AsksForAbsence.Type)?.absence
     do {
       if var command = command as? any AsyncParsableCommand { return try await command.run() }
       var command = command
       try command.run()
-    } catch let refusal as APIError where refusal.code == absence {
+    } catch let refusal as APIError {
+      guard let ending = command as? any AsksForAbsence, refusal.code == type(of: ending).absence,
+        try await ending.wasThere()
+      else { throw refusal }
       Terminal.noteUnchanged(escapedForDisplay(refusal.error))
     }
   }

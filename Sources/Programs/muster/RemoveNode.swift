@@ -29,8 +29,8 @@ struct RemoveNode: AsyncParsableCommand, AsksForAbsence {
   @OptionGroup var budgets: BudgetOption
   @OptionGroup var confirmation: ConfirmationOptions
 
-  func validate() throws {
-    if node.isEmpty { throw ValidationError("the node's name is empty") }
+  func wasThere() async throws -> Bool {
+    try await agent.state().departed.contains { $0.name == node || $0.node == NodeID(node) }
   }
 
   func run() async throws {

@@ -17,4 +17,11 @@ extension Terminal {
 protocol AsksForAbsence {
   /// The refusal that says so, and with which the command has reached its aim.
   static var absence: ErrorCode { get }
+
+  /// Returns whether it was ever there. A misspelt name must not pass for an end of access.
+  func wasThere() async throws -> Bool
+}
+
+extension AsksForAbsence {
+  func wasThere() async throws -> Bool { true }
 }

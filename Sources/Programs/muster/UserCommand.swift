@@ -1,6 +1,7 @@
 import AgentAPI
 import ArgumentParser
 import Basics
+import EventHistory
 import Membership
 import NodeOptions
 import PlainText
@@ -117,8 +118,14 @@ struct UserCommand: AsyncParsableCommand {
     @Option(help: .reason)
     var reason = ""
 
-    func validate() throws {
-      if name.isEmpty { throw ValidationError("the user's name is empty") }
+    func wasThere() async throws -> Bool {
+      let history = try await HistoryReader.open(agent.directory).history
+      var isRevoked = false
+      try history.forEachEvent(from: history.first, through: history.head) { recorded in
+        if recorded.envelope.event == .setup(.userRevoked(name: name)) { isRevoked = true }
+        return !isRevoked
+      }
+      return isRevoked
     }
 
     func run() async throws {

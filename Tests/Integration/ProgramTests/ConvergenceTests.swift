@@ -200,6 +200,7 @@ private final class RepeatingScript {
     #expect(try await n1.succeed("user", "list") != users, "the user has a later end")
     #expect(try await n1.run("user", "add", "ann", "--role", "admin").code == 6)
     try await twice("user revoke ann")
+    #expect(try await n1.run("user", "revoke", "anne").code == 6, "a misspelt name is refused")
   }
 
   func joinAndLeave(_ w1: Node) async throws {

@@ -213,7 +213,7 @@ extension Program {
       }
     }
 
-    @Test("A single node stays as it is after a leave, and after a removal of any node")
+    @Test("A single node has nothing to leave, and cannot remove itself or an unknown node")
     func alone() async throws {
       try await withSandbox { sandbox in
         let node = try await sandbox.startNode("n1")
@@ -225,7 +225,7 @@ extension Program {
         let itself = try await node.run("remove-node", "n1", "--force", "--reason", "test")
         #expect(itself.code == 3, "\(itself)")
         let unknown = try await node.run("remove-node", "n9")
-        #expect(unknown.isUnchanged, "\(unknown)")
+        #expect(unknown.code == 6, "\(unknown)")
         let after = try await node.status()
         #expect((after.cluster, after.index) == (before.cluster, before.index))
       }

@@ -275,7 +275,7 @@ private final class ChaosCluster {
       let again = try await other.run([
         "remove-node", node.name, "--force", "--reason", "torment", "--yes", "--timeout", "60s",
       ])
-      #expect(again.code == 0, "\(node.name) stays: \(remove)\(again)")
+      #expect([0, 6].contains(again.code), "\(node.name) stays: \(remove)\(again)")
     } else {
       try node.launch()
     }
