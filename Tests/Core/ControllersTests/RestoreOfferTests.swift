@@ -88,6 +88,21 @@ import Testing
     }
   }
 
+  @Test("is taken back only once a label that is on its way can no longer reach the Node")
+  func lateLabel() async throws {
+    try begin(on: 3)
+    var step = TransferStep(group: 3, from: .installing, to: .installing)
+    try bench.host.record(.volume(.advanced(step)))
+    step.problem = "n2 has come back"
+    try bench.host.record(.volume(.advanced(step)))
+    try bench.api.put(Node(named: "n3"))
+    let before = try #require(bench.api[Node.self, "n3"]).metadata.resourceVersion
+    bench.start()
+    try await bench.settle()
+    #expect(state.placements["pvc-a"]?.value.node == "n2")
+    #expect(try #require(bench.api[Node.self, "n3"]).metadata.resourceVersion != before)
+  }
+
   @Test("is made final by a Job on the restored data, but not by one that finished there earlier")
   func finishedJob() async throws {
     func finishJob() throws {

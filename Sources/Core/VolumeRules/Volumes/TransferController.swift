@@ -42,6 +42,8 @@ struct TransferController: Controller {
   /// A pod keeps the scheduler's verdict from before its volume arrived for some seconds, and other
   /// pods may have to end for it.
   private static let schedulingLimit = Duration.seconds(60)
+  /// The index of the last withdrawal of an offer on a Node.
+  private static let withdrawalAnnotation = "muster/withdrawal"
 
   let name = "volume-transfers"
   /// By the index of the transfer.
@@ -133,7 +135,10 @@ struct TransferController: Controller {
       if started.contains(true) { return groupProgress.step(to: .arrived, &pass) }
       guard !started.contains(nil) else { return }
       guard offer.problem.isEmpty else {
-        if arePodsGone(&pass) { groupProgress.step(to: .failed, &pass) }
+        let target = nodes[pass.cluster.name(of: last.value.to)]
+        if isSealed(target, against: groupProgress.index, &pass), arePodsGone(&pass) {
+          groupProgress.step(to: .failed, &pass)
+        }
         return
       }
     }
@@ -160,6 +165,20 @@ struct TransferController: Controller {
     if groupProgress.offer != nil { return heedScheduler(last, groupProgress, &pass) }
     if groupProgress.stage == .stopping, !arePodsGone(&pass) { return }
     if pass.situation.isLeading { groupProgress.runStage(&pass) }
+  }
+
+  /// Notes a withdrawal on its Node, and returns whether that is done. The label of the offer may
+  /// still be on its way, and Kubernetes refuses it only if the Node has changed since.
+  private func isSealed(_ node: Node?, against withdrawal: UInt64, _ pass: inout ControllerPass)
+    -> Bool
+  {
+    guard let node else { return true }
+    let noted = node.metadata.annotations[Self.withdrawalAnnotation].flatMap { UInt64($0) } ?? 0
+    guard noted < withdrawal else { return true }
+    pass.update(node, to: "note on the Node \(node.fullName) that a restore is withdrawn") {
+      $0.metadata.annotations[Self.withdrawalAnnotation] = String(withdrawal)
+    }
+    return false
   }
 
   /// Withdraws an offer that the scheduler refuses, unless its node is the last to get a try.
