@@ -114,7 +114,7 @@ struct UpgradeCommand: AsyncParsableCommand {
         throw Failure("this node is a worker; run the command on a control-plane node", .refused)
       }
       let set = try await source.fetch(release, into: store, after: current)
-      if set == current, try await agent.state().runsEverywhere(set) {
+      if set == current, !options.force, try await runsEverywhere(set) {
         return Terminal.noteUnchanged("all nodes have \(set.summary)")
       }
       plan.directory = "\(set.release)"
@@ -141,6 +141,21 @@ struct UpgradeCommand: AsyncParsableCommand {
     if !options.dryRun, PublicKubectl.exists {
       await PublicKubectl.update(from: agent.directory)
     }
+  }
+
+  /// The state has only the newest rollout, so the log says how the last upgrade has ended.
+  private func runsEverywhere(_ programs: ProgramSet) async throws -> Bool {
+    let history = try await HistoryReader.open(agent.directory).history
+    var end = history.head
+    var isUpgrade = false
+    try history.forEachEvent(from: history.first, through: history.head) { recorded in
+      if case .setup(.rolloutBegun(let plan)) = recorded.envelope.event {
+        isUpgrade = plan.task == .upgrade && !plan.components.isEmpty
+      }
+      if isUpgrade { end = recorded.index }
+      return true
+    }
+    return try [end, history.head].allSatisfy { try history.state(at: $0).runsEverywhere(programs) }
   }
 }
 
