@@ -91,6 +91,20 @@ extension ControllerCase {
     #expect(bench.api[StorageClass.self, "fast"] == nil)
   }
 
+  @Test("The class of another provisioner stays free while that is installed anew")
+  func foreignClass() async throws {
+    var claim = PersistentVolumeClaim(named: "new", in: "shop")
+    claim.spec.storageClassName = "local-path"
+    var old = claim
+    old.metadata.name = "old"
+    old.metadata.annotations["volume.kubernetes.io/storage-provisioner"] = "rancher.io/local-path"
+    old.spec.volumeName = "pvc-foreign"
+    try bench.api.put(old)
+    try bench.api.put(claim)
+    try await bench.settle()
+    #expect(bench.api[StorageClass.self, "local-path"] == nil)
+  }
+
   @Test("A released volume goes to the trash, unless it is to be retained")
   func release() async throws {
     try await bench.release("a", policy: "Delete")

@@ -12,10 +12,11 @@ extension PersistentVolumeClaim {
 
   /// Whether muster makes its volume, or has made it.
   var isForMuster: Bool {
-    let provisioner = metadata.annotations["volume.kubernetes.io/storage-provisioner"]
-    return provisioner == VolumeController.provisioner
-      && [nil, plannedVolume].contains(spec.volumeName)
+    provisioner == VolumeController.provisioner && [nil, plannedVolume].contains(spec.volumeName)
   }
+
+  /// The provisioner that Kubernetes has asked for its volume; nil if it has asked none.
+  var provisioner: String? { metadata.annotations["volume.kubernetes.io/storage-provisioner"] }
 
   /// Why no directory can be its volume; nil if one can.
   var obstacle: String? {

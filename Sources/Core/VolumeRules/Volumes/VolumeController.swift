@@ -60,9 +60,7 @@ struct VolumeController: Controller {
     stranded.warn(among: resting, &pass)
 
     guard let claims = isOn ? pass.list(PersistentVolumeClaim.all) : ObjectList() else { return }
-    // They come only with a claim, so that their own provisioners can still be installed.
-    for name in Self.adoptedClasses
-    where !isOn || claims.contains(where: { $0.spec.storageClassName == name }) {
+    for name in Self.adoptedClasses where !isOn || isUnserved(name, among: claims) {
       keepClass(name, if: isOn, &pass)
     }
     // A claim may be bound a moment before the cache has its volume.
@@ -81,6 +79,14 @@ struct VolumeController: Controller {
       provide(for: claim, &pass)
     }
     for volume in resting { enlarge(volume, for: claims[volume.claim], &pass) }
+  }
+
+  /// Returns whether a claim waits for a class that no other provisioner serves. The class of such
+  /// a provisioner is missing while it is installed anew, and must stay free for it.
+  private func isUnserved(_ name: String, among claims: ObjectList<PersistentVolumeClaim>) -> Bool {
+    let own = claims.filter { $0.spec.storageClassName == name }
+    return own.contains { $0.spec.volumeName == nil }
+      && own.allSatisfy { [nil, Self.provisioner].contains($0.provisioner) }
   }
 
   private func keepClass(_ name: String, if isWanted: Bool, _ pass: inout ControllerPass) {
