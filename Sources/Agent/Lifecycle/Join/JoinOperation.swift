@@ -222,6 +222,7 @@ package struct JoinOperation: Sendable {
     let asked = RequestedRole(isWorker: join.worker, isArbiter: join.arbiter)
     guard !others.isEmpty, asked == RequestedRole(of: node.file), join.name == nil,
       [nil, node.name].contains(join.replaces), node.changes.current == nil,
+      !node.intents.has(.join),
       // Without an answer, the join is refused, since this node has a cluster.
       let key = (try? await node.fetchCertificate(of: connection))?.key,
       JoinRules.isIssued(connection, withKey: key, by: others)
