@@ -438,8 +438,8 @@ let layers: [Target] = [
       "NetworkFeature", "NodeCommands", "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions",
       "NodeRuntime", "NotifyFeature", "ObjectHistoryFeature", "PlainText", "Platform",
       "PodNetwork", "Projections", "Proxy", "Replication", "Schema", "SoftwareFeature",
-      "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Logging",
-      "NIOCore", "NIOHTTP1", "NIOSSL",
+      "StorageFeature", "Transport", "Volumes", "WorkerProxy", "AsyncHTTPClient", "Crypto",
+      "Logging", "NIOCore", "NIOHTTP1", "NIOSSL",
     ]),
   // Options, signals and wiring. Only `muster agent` imports it.
   library(

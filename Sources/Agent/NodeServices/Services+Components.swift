@@ -89,7 +89,7 @@ extension Services {
     var all: [(any NodeService)?] = [
       agent.file.nodeID.map {
         HeartbeatSender(
-          cluster: agent.file.cluster, node: $0,
+          cluster: agent.file.cluster, node: $0, identity: agent.identity,
           targets: { agent.otherServers.map { $0.preferring(agent.settings.peers) } },
           clock: clock)
       },

@@ -73,6 +73,11 @@ package struct MemberDirectory: Sendable {
     contains(node) && state.node(node)?.record.isOutdated == true
   }
 
+  /// Returns whether the log has an active member with a release before that one.
+  package func runs(_ node: NodeID, before release: String) -> Bool {
+    contains(node) && state.node(node)?.record.reported.precedes(release) == true
+  }
+
   /// Returns the active member with that key.
   package func member(_ key: Digest) -> Entry? { state.activeNode(key: key).map(Entry.init) }
 

@@ -31,13 +31,22 @@ package final class DatagramSocket: Sendable {
     }
   }
 
-  /// Returns what has come, at most 64 bytes of each and 10,000 datagrams.
-  package func receive() -> [[UInt8]] {
-    var all = [[UInt8]]()
-    var buffer = [UInt8](repeating: 0, count: 64)
-    while all.count < 10_000, case let count = recv(descriptor, &buffer, 64, 0), count >= 0 {
-      all.append(Array(buffer[..<count]))
+  /// Passes on what has come, at most 256 bytes of each and 10,000 datagrams.
+  /// - Parameter handle: returns the answer to the sender, if there is one.
+  package func receive(_ handle: ([UInt8]) -> [UInt8]?) {
+    var buffer = [UInt8](repeating: 0, count: 256)
+    var source = sockaddr_storage()
+    withUnsafeMutablePointer(to: &source) { storage in
+      storage.withMemoryRebound(to: sockaddr.self, capacity: 1) { sender in
+        for _ in 0..<10_000 {
+          var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
+          let count = recvfrom(descriptor, &buffer, 256, 0, sender, &size)
+          guard count >= 0 else { return }
+          guard let answer = handle(Array(buffer[..<count])) else { continue }
+          // If the answer is lost, the sender asks again.
+          _ = sendto(descriptor, answer, answer.count, 0, sender, size)
+        }
+      }
     }
-    return all
   }
 }

@@ -1,8 +1,9 @@
-// A heartbeat is a UDP datagram to the port of a control-plane node's cluster API, with the ids of
-// the cluster and of the sender. It proves nothing: a forged one can only keep muster from acting.
+// A heartbeat is a UDP datagram to the port of a control-plane node's cluster API.
+// `HeartbeatWriter` makes it, and `HeartbeatJudge` decides whether it counts.
 
 import AgentAPI
 import Basics
+import Certificates
 import Membership
 import Platform
 import Replication
@@ -11,17 +12,33 @@ import Replication
 struct HeartbeatSender: NodeService {
   let cluster: String
   let node: NodeID
+  let identity: NodeIdentity
   let targets: @Sendable () -> [NodeAddress]
   let clock: any ServiceClock
 
+  /// How long a server takes to answer.
+  private static let answerTime = Duration.milliseconds(400)
+
   func run() async {
     let sockets = [Host.ipv4(0), .ipv6(high: 0, low: 0)].map { DatagramSocket(on: $0, port: 0) }
-    let beat = Array("\(cluster)\(node)".utf8)
-    repeat {
-      for target in targets().map(\.address) {
-        sockets[target.host.isIPv6 ? 1 : 0]?.send(beat, to: target)
+    var writer = HeartbeatWriter(cluster: cluster, node: node, identity: identity)
+    func beat() {
+      for socket in sockets {
+        socket?.receive { answer in
+          writer.read(answer)
+          return nil
+        }
       }
-    } while await clock.tick(every: LastContacts.interval)
+      for target in targets() {
+        for datagram in writer.beat(to: target.key, nonce: Random.number(), at: clock.now) {
+          sockets[target.address.host.isIPv6 ? 1 : 0]?.send(datagram, to: target.address)
+        }
+      }
+    }
+    // The first heartbeat only asks for an answer, so the second one follows early.
+    beat()
+    guard await clock.sleep(Self.answerTime) else { return }
+    repeat { beat() } while await clock.tick(every: LastContacts.interval)
   }
 }
 
@@ -29,21 +46,30 @@ struct HeartbeatSender: NodeService {
 struct HeartbeatReceiver: NodeService {
   let cluster: String
   let node: NodeID
+  let identity: NodeIdentity
   let host: Host
   let port: UInt16
-  let isMember: @Sendable (NodeID) -> Bool
+  let members: @Sendable () -> MemberDirectory
   let signs: Shared<LastContacts>
   let clock: any ServiceClock
 
   func run() async {
     signs.replace(by: LastContacts(at: clock.now))
+    var judge = HeartbeatJudge(cluster: cluster, identity: identity, run: Random.number())
     var socket: DatagramSocket?
     repeat {
       socket = socket ?? DatagramSocket(on: host, port: port)
-      let senders = (socket?.receive() ?? []).filter { $0.starts(with: cluster.utf8) }.compactMap {
-        NodeID(String(decoding: $0.dropFirst(cluster.utf8.count), as: UTF8.self))
-      }.filter(isMember)
-      signs.withLock { for sender in senders + [node] { $0.hear(sender, at: clock.now) } }
+      let directory = members()
+      let senders = HeartbeatJudge.Senders(
+        owner: { directory.member($0)?.id },
+        isPlain: { directory.runs($0, before: HeartbeatJudge.firstRelease) })
+      var alive = [node]
+      socket?.receive { datagram in
+        let verdict = judge.judge(datagram, from: senders, at: clock.now)
+        if let sender = verdict.alive { alive.append(sender) }
+        return verdict.answer
+      }
+      signs.withLock { for sender in alive { $0.hear(sender, at: clock.now) } }
     } while await clock.tick(every: .milliseconds(250))
   }
 }

@@ -20,8 +20,9 @@ extension Services {
     let isLeading: @Sendable () -> Bool = { node.appliedState.leader == id }
     let all: [any NodeService] = [
       HeartbeatReceiver(
-        cluster: agent.file.cluster, node: id, host: agent.settings.listen,
-        port: agent.settings.clusterAddress.port, isMember: { node.memberDirectory.contains($0) },
+        cluster: agent.file.cluster, node: id, identity: agent.identity,
+        host: agent.settings.listen,
+        port: agent.settings.clusterAddress.port, members: { node.memberDirectory },
         signs: memory.signs, clock: clock),
       KubeletFinder(log: node, signs: memory.signs, reaches: fencer.reachesKubelet, clock: clock),
       DeadDiskWatch(node: id, board: agent.board, memory: memory, clock: clock),
