@@ -48,6 +48,7 @@ package final class Daemon: Sendable {
     signal(SIGCHLD, SIG_DFL)
     OpenFiles.raiseLimit()
     _ = OpenFiles.inheritedDescriptors
+    _ = ThisProgram.path
     let options = try givenOptions.merged()
     let directory = DataDirectory(options.dataDirectory)
     try directory.prepare()

@@ -27,8 +27,14 @@ package struct RolloutStepRunner: NodeOperation {
       let named = plan.changes.compactMap { SettingKey.fileDigest(in: $0.value) }
       try await SettingsInstaller(agent).fetch(cluster.setup.files.union(named), in: cluster)
     }
-    if plan.task == .reboot, !ServiceNotification.isRunBySystemd {
+    if plan.task.takesMachines, !ServiceNotification.isRunBySystemd {
       throw Failure("systemd does not run its agent, which would not come back", .refused)
+    }
+    if let release = plan.release {
+      // Otherwise the new release would get the blame for a component that has failed before.
+      try await agent.supervisor.value?.awaitComponents()
+      try await MusterInstaller(access).check(release, withFiles: withFiles)
+      return ""
     }
     guard agent.componentNode != nil else { return "" }
     var plan = plan
@@ -80,6 +86,11 @@ package struct RolloutStepRunner: NodeOperation {
       if let set = turn.programs.flatMap(ProgramSet.init), supervisor != nil {
         turn.folder = try await ProgramDistributor(access).path(of: set)
       }
+      if let release = turn.release,
+        let outcome = try await MusterInstaller(access).take(turn: turn.index, release)
+      {
+        return outcome
+      }
       if turn.task == .reboot,
         let outcome = try await reboot(for: turn, mayBegin: request.isDrained || supervisor == nil)
       {
@@ -99,6 +110,37 @@ package struct RolloutStepRunner: NodeOperation {
     let telling = output.last { $0.hasPrefix("E") || $0.hasPrefix("F") } ?? output.last
     let advice = lines.last { $0.hasPrefix("next: ") }.map { ". There: " + $0.dropFirst(6) }
     return (lines.first ?? "") + (telling.map { ": \($0)" } ?? "") + (advice ?? "")
+  }
+
+  /// Whether the upgrade of muster may be waiting for this agent.
+  package var mayBeOnTrial: Bool { MusterInstaller(access).mayBeOnTrial }
+
+  /// Reaches the leader, waits for the components, and tells the upgrade that this agent works.
+  package func passTrial() async throws {
+    let supervisor = agent.supervisor.value
+    guard supervisor != nil || agent.componentNode == nil else {
+      throw Failure("it has not begun with its components")
+    }
+    try await SettingsInstaller(agent).refresh()
+    try await supervisor?.awaitComponents()
+    try MusterInstaller(access).reportReady()
+  }
+
+  /// Returns whether this node is in the middle of its turn in the upgrade of muster.
+  package func isInstalling() async throws -> Bool { try await MusterInstaller(access).isAtWork() }
+
+  /// Returns whether this machine's operating system asks for a reboot.
+  package func isRebootRequired() async throws -> Bool {
+    // Debian and Ubuntu write the first, and SUSE the second.
+    for path in ["/run/reboot-required", "/run/reboot-needed"] {
+      if try await LocalMachine.status(of: path) != nil { return true }
+    }
+    guard LocalMachine.find("dnf") != nil else { return false }
+    // Its exit code is 1 both for "yes" and for an error.
+    let answer = try await LocalMachine.attempt(["dnf", "needs-restarting", "-r"])
+    if answer.text.contains("Reboot is required") { return true }
+    guard answer.code == 0 else { throw answer.failure(of: "dnf needs-restarting") }
+    return false
   }
 
   /// Reboots this machine once for a rollout. Returns nil once it has.

@@ -32,7 +32,7 @@ struct PinKeeper: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let cluster = await log.cluster()
     let setup = cluster.setup
-    guard let current = setup.programs, NodeVersion(setup[\.pins] ?? "").precedes(release),
+    guard let current = setup.programs, setup.lacksPins(of: release),
       cluster.isUpgraded(to: release)
     else { return }
     pass.again(after: .seconds(60))

@@ -73,6 +73,9 @@ package struct Services: Sendable {
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
         logger: logger),
       stopAnnouncer,
+      TrialReporter(
+        isOnTrial: { RolloutStepRunner(agent).mayBeOnTrial },
+        pass: RolloutStepRunner(agent).passTrial, clock: clock, logger: logger),
       isManaged
         ? ServiceStatus(line: statusLine, send: { ServiceNotification.send($0) }, clock: clock)
         : nil,

@@ -65,6 +65,10 @@ extension Cluster {
   /// of muster halts at them, or misses what they say.
   private func requireReaders(of format: Int, _ context: DecisionContext) throws(Refusal) {
     guard format > eventFormat else { return }
+    // A node that has the new release on trial may still get the earlier one back.
+    if let open = setup.openRollout, open.plan.task == .install {
+      throw .setupRefused("this is possible once \(open.title) has ended. See: muster rollout")
+    }
     let outdated = controlPlane.filter { (context.observation.formats[$0.id] ?? 0) < format }
     guard outdated.isEmpty else { throw .versionTooOld(outdated.map(\.name), format: format) }
   }

@@ -65,7 +65,7 @@ extension Cluster {
 
   /// Returns the node with this name, id or address (with or without a port). Active nodes take
   /// precedence.
-  func resolve(_ target: String) throws(Refusal) -> Member {
+  package func resolve(_ target: String) throws(Refusal) -> Member {
     if let member = node(named: target) { return member }
     if let id = NodeID(target), let member = node(id) { return member }
     let matches = nodes.filter { hasAddress($0, target) }

@@ -131,7 +131,9 @@ package enum EventType: Int, Sendable, CaseIterable {
   package static let formatVersion = 1
   /// The release that brought each event schema, from schema 1 on. A version of muster halts at an
   /// event that it does not know, so the first new type after a release needs a new schema.
-  package static let releases: [String] = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.7.0"]
+  package static let releases: [String] = [
+    "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.7.0", "0.8.0",
+  ]
   /// The newest event schema that this version reads.
   package static var newestFormat: Int { releases.count }
 }
@@ -228,7 +230,10 @@ extension Event {
     if case .clusterImported(let imported) = self, imported.isRehearsal { return 5 }
     if case .setup(.volume(.moving(let transfer))) = self, transfer.group != .missing { return 5 }
     if case .setup(.userAdded(let user)) = self, !user.namespaces.isEmpty { return 5 }
-    if case .setup(.rolloutBegun(let plan)) = self, !plan.needsKubernetes { return 6 }
+    if case .setup(.rolloutBegun(let plan)) = self {
+      if plan.machines != nil || plan.task == .install { return 7 }
+      if !plan.needsKubernetes { return 6 }
+    }
     return type.format ?? EventType.formatVersion
   }
 

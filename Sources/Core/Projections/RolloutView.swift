@@ -25,6 +25,8 @@ package struct RolloutView: Sendable {
   /// Returns whether a step is left out. Its node, if it returns, gets the settings by itself.
   package func skips(_ step: RolloutStep) -> Bool {
     guard let member = cluster.node(step.node), member.isActive else { return true }
+    // Such a plan has only machines that were there at its start, and a turn may take one away.
+    guard rollout.plan.machines == nil else { return false }
     let mayBeDown = rollout.isReverting || rollout.plan.mayLeaveOut(member)
     return mayBeDown && !isInContact(member) && health?.unobserved.contains(member.id) != true
   }
@@ -33,13 +35,14 @@ package struct RolloutView: Sendable {
   package func obstacle(to step: RolloutStep) -> String? {
     guard !skips(step), let member = cluster.node(step.node) else { return nil }
     guard isInContact(member) else { return "\(member.name) is out of contact" }
-    guard member.isControlPlane, !rollout.plan.isForced else { return nil }
+    guard member.isControlPlane else { return nil }
     let observation = health?.observation ?? Observation(recorded: cluster)
     let uncounted = Verdict(cluster, observation).uncounted
     if step.component == nil, let voter = uncounted.first(where: { $0 != member.id }) {
       return "the voter \(cluster.name(of: voter)) is not healthy"
     }
-    guard [nil, .apiserver].contains(step.component), member.runs(.apiserver),
+    guard !rollout.plan.isForced, [nil, .apiserver].contains(step.component),
+      member.runs(.apiserver),
       observation.isAPIReady(on: member)
     else { return nil }
     let others = cluster.apiServers.filter { $0.id != member.id }
@@ -50,6 +53,14 @@ package struct RolloutView: Sendable {
     }
     return others.isEmpty || Verdict(cluster, observation.without([member.id])).servesAPI
       ? nil : "only the API server on \(member.name) serves"
+  }
+
+  /// Why a paused server must not repeat its turn now. The cluster may have lost another one since.
+  package var obstacleToResuming: String? {
+    guard !rollout.isMoving, let step = rollout.position.step, step.component == nil,
+      let member = cluster.node(step.node), member.isControlPlane, isInContact(member)
+    else { return nil }
+    return obstacle(to: step)
   }
 
   /// What holds it up, as far as any node can tell; nil if nothing does.

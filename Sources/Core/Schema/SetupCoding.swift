@@ -17,6 +17,9 @@ extension WireEnvelope.OneOf_Event {
           $0.changes = plan.changes.map(WireSetting.init)
           $0.folder = plan.directory
           $0.forced = plan.isForced
+          $0.machines = (plan.machines ?? []).map(WireRolloutBegun.Machine.init)
+          $0.release = plan.release?.version ?? ""
+          $0.packages = plan.release?.packages.map(\.description) ?? []
         })
     case .rolloutAdvanced(let position):
       self = .rolloutAdvanced(
@@ -93,6 +96,23 @@ extension RolloutPlan {
     changes = [Setting](wire.changes)
     directory = wire.folder
     isForced = wire.forced
+    if !wire.machines.isEmpty {
+      machines = wire.machines.map { Machine(id: $0.node, name: $0.name) }
+    }
+    guard !wire.release.isEmpty else { return }
+    let packages = wire.packages.compactMap { MusterPackage($0) }
+    guard packages.count == wire.packages.count else {
+      throw .invalid("RolloutBegun.packages", why: "describes no package")
+    }
+    release = MusterRelease(version: wire.release, packages: packages)
+  }
+}
+
+extension WireRolloutBegun.Machine {
+  init(_ machine: RolloutPlan.Machine) {
+    self.init()
+    node = machine.id
+    name = machine.name
   }
 }
 
@@ -157,7 +177,8 @@ extension SetupEvent {
     case .settingsRecorded(let list), .flagsReported(_, let list): settings = list
     case .rolloutBegun(let plan):
       settings = plan.changes
-      texts = [plan.directory] + plan.components.map(\.rawValue)
+      texts = [plan.directory, plan.release?.version ?? ""] + plan.components.map(\.rawValue)
+      texts += plan.machines?.map(\.name) ?? []
     case .rolloutAdvanced(let position): texts = [position.problem]
     case .userAdded(let user): texts = [user.name] + user.namespaces
     case .userRevoked(let name): texts = [name]

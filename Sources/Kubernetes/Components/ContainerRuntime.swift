@@ -37,9 +37,8 @@ enum OwnRuntime {
 
   /// The archive of that image, which the package has; nil beside a program that was only built.
   static var pauseTarball: String? {
-    // Only a machine without /proc lacks that link, and it runs no pods.
-    let program = try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-    let path = FileSystem.parent(of: FileSystem.parent(of: program ?? "")) + "/lib/muster/pause.tar"
+    let prefix = FileSystem.parent(of: FileSystem.parent(of: ThisProgram.path))
+    let path = prefix + "/lib/muster/pause.tar"
     return FileStatus(path) == nil ? nil : path
   }
 

@@ -1,4 +1,3 @@
-import FoundationEssentials
 import NodeFiles
 import PlainText
 import Platform
@@ -20,13 +19,10 @@ package enum ShutdownUnit {
   /// Starts the unit, and creates it if systemd has none.
   static func start(for directory: DataDirectory) async throws {
     guard try await LocalMachine.attempt(["systemctl", "start", name]).code != 0 else { return }
-    // After an upgrade, that path has the new program.
-    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-      .replacing(" (deleted)", with: "")
     let place = escaping(quoted(directory.path), ["$": "$$"])
     let properties = [
       "After=muster.service dbus.service remote-fs.target", "TimeoutStopSec=600",
-      "ExecStop=\(quoted(program)) stop --for-shutdown --data-dir \(place)",
+      "ExecStop=\(quoted(ThisProgram.path)) stop --for-shutdown --data-dir \(place)",
     ]
     let words = [
       "systemd-run", "--quiet", "--collect", "--remain-after-exit", "--unit", name,

@@ -69,16 +69,24 @@ extension Supervisor {
 
   // MARK: A turn
 
+  /// Waits until all components that should run are ready, and throws why one is not.
+  package func awaitComponents() async throws {
+    guard !records.isStopped else { return }
+    try await alone {
+      try await nextRound()
+      try await settle(startableComponents)
+    }
+  }
+
   /// Takes a turn, after `adopt`, and waits until its component is ready.
   /// - Throws: why it is not; with `timedOut` if that is no fault of the step.
   package func take(_ turn: NodeSettings.RolloutStep, isDrained: Bool) async throws -> StepOutcome {
     guard !records.isStopped else { return isStoppedForShutdown ? .pending : .done }
+    guard let component = turn.component else {
+      try await awaitComponents()
+      return .done
+    }
     return try await alone {
-      guard let component = turn.component else {
-        try await nextRound()
-        try await settle(startableComponents)
-        return .done
-      }
       guard programs.main == nil || runs(component), let state = states[component] else {
         return .done
       }
@@ -95,7 +103,7 @@ extension Supervisor {
         if staysBlocked { break }
         try await settle([component])
         try await rules[component].confirmSettings(on: self)
-      case .restart, .reboot: break
+      case .restart, .reboot, .install: break
       }
       return .done
     }

@@ -167,6 +167,10 @@ package enum API {
     .GET, "/v1/settings/files/:digest", .member, on: .cluster)
   package static let checkRollout = Route<RolloutPlan, String>(
     .POST, "/v1/rollout/check", .peer, on: .cluster)
+  /// Whether the node's operating system asks for a reboot.
+  package static let rebootRequired = Get<Bool>(.GET, "/v1/rollout/reboot", .peer, on: .cluster)
+  /// Whether the node is in the middle of its turn in the upgrade of muster.
+  package static let installing = Get<Bool>(.GET, "/v1/rollout/installing", .peer, on: .cluster)
   package static let takeStep = Route<StepRequest, StepOutcome>(
     .POST, "/v1/rollout/step", .peer, on: .cluster)
 

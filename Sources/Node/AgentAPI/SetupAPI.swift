@@ -16,6 +16,8 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     package var folder: String
     /// The `ProgramSet` that the node fetches in place of that directory.
     package var programs: String?
+    /// The release of muster that the node installs.
+    package var release: MusterRelease?
   }
 
   /// The cluster's incarnation and `KubernetesSetup.index`: a later answer has no lower ones.
@@ -49,7 +51,7 @@ package struct NodeSettings: Codable, Equatable, Sendable {
     turn = RolloutStep(
       rollout: rollout.index, index: rollout.positionIndex, task: rollout.plan.task,
       component: step.component, folder: rollout.plan.directory,
-      programs: rollout.plan.programs?.description)
+      programs: rollout.plan.programs?.description, release: rollout.plan.release)
   }
 
   package var files: Set<Digest> {
@@ -84,6 +86,12 @@ package struct RolloutRequest: Codable, Sendable {
     case begin(RolloutPlan, isDryRun: Bool)
     /// Checks a plan, and says nothing if it is possible.
     case check(RolloutPlan)
+    /// - Parameters:
+    ///   - nodes: as the operator has named them; nil for all.
+    ///   - ifRequired: whether it takes only those whose system asks for a reboot.
+    case reboot(nodes: [String]?, ifRequired: Bool, isForced: Bool, isDryRun: Bool)
+    /// Follows the rollouts that come after the last node has got a release of muster.
+    case completeUpgrade(to: String)
     case rotateSecretsKey
     case follow, pause, resume, abort
   }

@@ -8,6 +8,8 @@ package import Platform
 extension DataDirectory {
   /// Has a directory for each set of programs.
   package var programs: String { Self.absolute(path) + "/programs" }
+  /// What the upgrade of muster needs on this node.
+  package var upgrade: String { Self.absolute(path) + "/upgrade" }
   /// Archives in this directory are imported into the container runtime.
   package var images: String { path + "/images" }
   package var containers: String { Self.absolute(path) + "-containerd" }

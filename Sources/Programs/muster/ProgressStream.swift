@@ -17,7 +17,8 @@ enum ProgressStream {
   ///   first.
   static func follow(
     _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Duration,
-    lost: String, interrupted: String, unchanged: (String) -> Void = Terminal.noteUnchanged
+    lost: String, interrupted: String, progress: (String) -> Void = Terminal.note,
+    unchanged: (String) -> Void = Terminal.noteUnchanged
   ) async throws {
     let interruption = await InterruptSignals()
     let interruptionTask = Task {
@@ -36,7 +37,7 @@ enum ProgressStream {
       try await client.stream(route, timeout: timeout + .seconds(30)) { bytes in
         let line = try JSON.decode(ProgressLine.self, bytes)
         hasStarted = true
-        if let progress = line.progress { Terminal.note(progress) }
+        if let text = line.progress { progress(text) }
         if let output = line.output {
           Terminal.out(output.hasSuffix("\n") ? output : output + "\n")
         }

@@ -3,7 +3,6 @@
 import AgentAPI
 import ArgumentParser
 import Basics
-import Distribution
 import EventHistory
 import Membership
 import NodeFiles
@@ -45,117 +44,21 @@ struct EmptyDirOption: ParsableArguments {
 }
 
 extension LocalAgent {
-  func follow(_ request: RolloutRequest, unchanged: (String) -> Void = Terminal.noteUnchanged)
-    async throws
-  {
+  func follow(
+    _ request: RolloutRequest, progress: (String) -> Void = Terminal.note,
+    unchanged: (String) -> Void = Terminal.noteUnchanged
+  ) async throws {
     try await ProgressStream.follow(
       API.rollOut(request), of: client, timeout: .seconds(7 * 86_400),
       lost: "the agent here ended. A rollout that has begun goes on; see: muster rollout",
-      interrupted: "the cluster goes on with it; see: muster rollout", unchanged: unchanged)
+      interrupted: "the cluster goes on with it; see: muster rollout", progress: progress,
+      unchanged: unchanged)
   }
 
   /// Returns the cluster's state, as this node knows it now.
   func state() async throws -> Cluster {
     let history = try await HistoryReader.open(directory).history
     return try history.state(at: history.head)
-  }
-}
-
-struct UpgradeCommand: AsyncParsableCommand {
-  static let configuration = CommandConfiguration(
-    commandName: "upgrade", abstract: "Take every node to another release of Kubernetes.",
-    discussion: """
-      After muster init, this node gets the programs as init does, and the others get them from \
-      it. Otherwise, first unpack them into the same folder on all nodes.
-
-      After checks and a backup come \
-      the API servers, controllers, schedulers, kube-proxy and kubelets, node by node. For a new \
-      minor version, each node is drained. If a component does not come up, it gets its earlier \
-      program back, and the upgrade pauses: see muster rollout.
-
-      Examples:
-
-        muster upgrade 1.37
-        muster upgrade 1.36 --with runc=1.4.4
-        muster upgrade /opt/kubernetes/1.37
-      """)
-
-  @OptionGroup var agent: LocalAgent
-  @Argument(
-    help: ArgumentHelp(
-      "A release, or the folder with its programs. With --kubernetes, 1.37 is the folder 1.37 "
-        + "beside the one in use.",
-      valueName: "version-or-folder"), completion: .directory)
-  var target: String
-  @OptionGroup var source: SourceOption
-  @Option(file: "The file or folder for the backup (default: archive/ in the data directory).")
-  var backup: String?
-  @Flag(help: "Take no backup.")
-  var noBackup = false
-  @OptionGroup var secret: BackupSecretOptions
-  @OptionGroup var options: RolloutOptions
-  @OptionGroup var emptyDirs: EmptyDirOption
-
-  /// The release that the argument names; nil for a directory, even if that is called `v1.37`.
-  private var release: String? {
-    guard let number = TypedValue.release(target) else { return nil }
-    let isDirectory = number != target && FileStatus(target, followingLinks: true) != nil
-    return isDirectory ? nil : number
-  }
-
-  func run() async throws {
-    var plan = RolloutPlan(.upgrade)
-    plan.directory = release ?? DataDirectory.absolute(DataDirectory(target).path)
-    let store = ProgramStore(agent.directory)
-    if let current = try store.current {
-      var source = source
-      if release == nil { source.from = plan.directory }
-      guard try NodeFile.load(agent.directory)?.role == .controlPlane else {
-        throw Failure("this node is a worker; run the command on a control-plane node", .refused)
-      }
-      let set = try await source.fetch(release, into: store, after: current)
-      if set == current, !options.force, try await runsEverywhere(set) {
-        return Terminal.noteUnchanged("all nodes have \(set.summary)")
-      }
-      plan.directory = "\(set.release)"
-      plan.changes = [Setting(SettingKey.programs, "\(set)")]
-      Terminal.note("the other nodes fetch \(set.summary)")
-    } else if source.from != nil || !source.choices.isEmpty {
-      let option = source.from == nil ? "--with" : "--from"
-      throw ValidationError(
-        "\(option) is for programs that muster init has fetched; name the folder")
-    }
-    if !options.dryRun, !noBackup {
-      plan.isForced = options.force
-      var check = RolloutRequest(.check(plan))
-      check.deletesEmptyDirs = emptyDirs.deletes
-      try await agent.follow(check)
-      if backup == nil { try agent.directory.makeDirectory(agent.directory.retiredData) }
-      var command = try BackupCommand.parse([
-        "--data-dir", agent.directory.path, "--", backup ?? agent.directory.retiredData,
-      ])
-      command.secret = secret
-      try await command.run()
-    }
-    try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)
-    if !options.dryRun, PublicKubectl.exists {
-      await PublicKubectl.update(from: agent.directory)
-    }
-  }
-
-  /// The state has only the newest rollout, so the log says how the last upgrade has ended.
-  private func runsEverywhere(_ programs: ProgramSet) async throws -> Bool {
-    let history = try await HistoryReader.open(agent.directory).history
-    var end = history.head
-    var isUpgrade = false
-    try history.forEachEvent(from: history.first, through: history.head) { recorded in
-      if case .setup(.rolloutBegun(let plan)) = recorded.envelope.event {
-        isUpgrade = plan.task == .upgrade && !plan.components.isEmpty
-      }
-      if isUpgrade { end = recorded.index }
-      return true
-    }
-    return try [end, history.head].allSatisfy { try history.state(at: $0).runsEverywhere(programs) }
   }
 }
 
@@ -196,30 +99,41 @@ struct RestartCommand: AsyncParsableCommand {
 
 struct RebootCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "reboot", abstract: "Drain and reboot all machines, one by one.",
+    commandName: "reboot", abstract: "Drain and reboot machines, one by one.",
     discussion: """
-      Each has its turn once the one before it is back. The command ends with its own machine; the \
-      others go on.
+      Each has its turn once the one before it is back. The machine on which you type this comes \
+      last, and the command ends with it.
 
       Examples:
 
-        muster reboot --all
+        muster reboot n2
+        muster reboot --all --if-required
       """)
 
   @OptionGroup var agent: LocalAgent
+  @Argument(help: ArgumentHelp("Which machines.", valueName: "node"))
+  var nodes: [String] = []
   @Flag(help: "All machines.")
   var all = false
+  @Flag(help: "Only those whose operating system asks for a reboot.")
+  var ifRequired = false
   @OptionGroup var options: RolloutOptions
   @OptionGroup var emptyDirs: EmptyDirOption
 
   func validate() throws {
-    guard all else {
-      throw ValidationError("add --all; for one machine: muster maintenance enter NODE --drain")
+    guard all == nodes.isEmpty else {
+      throw ValidationError("name the machines, as in muster reboot n2, or use --all instead")
     }
   }
 
   func run() async throws {
-    try await options.begin(RolloutPlan(.reboot), agent, deletesEmptyDirs: emptyDirs.deletes)
+    let action = RolloutRequest.Action.reboot(
+      nodes: all ? nil : nodes, ifRequired: ifRequired, isForced: options.force,
+      isDryRun: options.dryRun)
+    var request = RolloutRequest(action, reason: options.reason)
+    // A dry run names those pods.
+    request.deletesEmptyDirs = emptyDirs.deletes || options.dryRun
+    try await agent.follow(request)
   }
 }
 
@@ -263,7 +177,11 @@ struct RolloutCommand: AsyncParsableCommand {
     case .abort: steered = .abort
     case .status: return try await show()
     }
-    try await origin.agent.follow(RolloutRequest(steered, reason: reason))
+    let request = RolloutRequest(steered, reason: reason)
+    if [.follow, .resume].contains(action), let version = await origin.agent.versionUnderWay() {
+      return try await origin.agent.followUpgrade(to: version, beginningWith: request)
+    }
+    try await origin.agent.follow(request)
   }
 
   private func show() async throws {

@@ -20,6 +20,18 @@ extension [Setting] {
   fileprivate var document: JSONValue { .object(map { ($0.key, .string($0.value)) }) }
 }
 
+extension RolloutPlan {
+  fileprivate var machineFields: [(String, JSONValue)] {
+    var fields: [(String, JSONValue)] = []
+    if let machines { fields.append(("machines", .strings(machines.map(\.name)))) }
+    if let release {
+      fields.append(("release", .string(release.version)))
+      fields.append(("packages", .strings(release.packages.map(\.description))))
+    }
+    return fields
+  }
+}
+
 extension SetupEvent {
   func phrase(in cluster: Cluster) -> String {
     switch self {
@@ -56,7 +68,7 @@ extension SetupEvent {
         ("components", .strings(plan.components.map(\.rawValue))),
         ("folder", .string(plan.directory)),
         ("forced", .bool(plan.isForced)),
-      ]
+      ] + plan.machineFields
     case .rolloutAdvanced(let position):
       [
         ("after", .number(position.after)), ("stage", .string(position.stage.rawValue)),

@@ -66,7 +66,7 @@ import Testing
   private static let names: Set<String> = [
     "actor", "name", "failureDomain", "domainField", "version", "versionField", "subject", "key",
     "volume", "claim", "from", "snapshot", "reclaimPolicy", "node", "formerNodes", "gone",
-    "retried", "original", "namespaces", "condition",
+    "retried", "original", "namespaces", "condition", "architectures",
   ]
 
   /// Returns all addresses and texts in a value, each with the name of its property.

@@ -81,6 +81,7 @@ enum Samples {
       ("cluster.imported", .clusterImported(imported(file: digest(0x90)))),
       ("cluster.imported_rehearsal", .clusterImported(rehearsal)),
       ("user.added_team", .setup(.userAdded(teamUser))),
+      ("rollout.begun_install", .setup(.rolloutBegun(installation))),
       ("cluster.imported_log", .clusterImported(imported(file: nil))),
       ("leader.elected", .leaderElected(LeaderElected(node: n1))),
       ("token.issued", .tokenIssued(issued)),
@@ -196,6 +197,13 @@ enum Samples {
     var plan = RolloutPlan(changing: [Setting("api-names", nil), Setting("kubelet.v", "2")])
     plan.directory = "/opt/kubernetes/1.35"
     plan.isForced = true
+    return plan
+  }()
+  static let installation = {
+    var plan = RolloutPlan(.install)
+    plan.machines = [.init(id: n2.rawValue, name: "n2"), .init(id: n1.rawValue, name: "n1")]
+    let file = Tarball(digest: digest(0x70), size: 20_000_000, architectures: ["arm64"])
+    plan.release = MusterRelease(version: "0.9.0", packages: [MusterPackage(.deb, file: file)])
     return plan
   }()
   static let position = RolloutPosition(

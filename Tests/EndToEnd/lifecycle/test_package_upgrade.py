@@ -10,41 +10,19 @@ from pathlib import Path
 
 import machines
 import pytest
-from cluster import Cluster, objects, stock_desk
-from machines import FIND_LIBRARIES, Machine, run
+from cluster import Cluster, stock_desk
+from machines import FIND_LIBRARIES, Machine
 from support import notes
 from support.addresses import balanced, ingress
 from support.checks import expect, require
-from support.nodes import METRICS
-from support.packages import last_release_package
-from support.traffic import KINDS, Traffic
+from support.packages import last_release_package, version_of
+from support.upgrades import application_serves, containers, expect_version
 
 ADDRESS = "10.0.0.200"
 
 
-def version_of(package: Path) -> str:
-    return run("dpkg-deb", "--field", package, "Version").strip()
-
-
-def expect_version(machine: Machine, version: str) -> None:
-    expect(f"the agent of {machine.name} runs {version}", machine, METRICS, f'version="{version}"')
-
-
 def expect_page() -> None:
     expect(f"{ADDRESS} serves", Machine("desk"), f"curl --silent --show-error --max-time 2 {ADDRESS}", "web\n")
-
-
-def containers(cluster: Cluster) -> set[str]:
-    """Returns the containers that Kubernetes reports, and their processes, since a report may be late."""
-    found = set()
-    for pod in objects(cluster.machines[0], "pods --all-namespaces"):
-        name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
-        for status in pod["status"]["containerStatuses"]:
-            found.add(f"{name} {uid}: {status['containerID']} after {status['restartCount']} restarts")
-    for machine in cluster.machines:
-        processes = machine.shell("pgrep --list-full --parent $(pgrep --delimiter , containerd-shim)")
-        found.update(f"{machine.name}: {process}" for process in processes.splitlines())
-    return found
 
 
 def deploy(cluster: Cluster) -> None:
@@ -72,22 +50,6 @@ def upgrade(cluster: Cluster, package: Path) -> None:
     expect("the new release has looked at the programs", first, "muster get pins", version_of(package))
 
 
-def upgrade_under_traffic(cluster: Cluster, package: Path) -> None:
-    """Judges the requests to the application and to DNS. Calls of the API are only counted."""
-    traffic = Traffic(cluster.machines, cluster.machines[0])
-    try:
-        upgrade(cluster, package)
-    finally:
-        requests = traffic.stop()
-    failed = [each for each in requests if each.error]
-    for kind in KINDS:
-        total = sum(each.kind == kind for each in requests)
-        require(f"there were requests of the kind {kind}", total > 0)
-        print(f"{kind}: {sum(each.kind == kind for each in failed)} of {total} requests failed")
-    unexpected = [each for each in failed if each.kind in ("web", "dns")]
-    require(f"no request to the application or to DNS fails {unexpected}", not unexpected)
-
-
 @pytest.mark.usefixtures("lab")
 def test_package_upgrade(package: Path) -> None:
     old, new = last_release_package(), package
@@ -101,7 +63,8 @@ def test_package_upgrade(package: Path) -> None:
     deploy(cluster)
     before = containers(cluster)
 
-    upgrade_under_traffic(cluster, new)
+    with application_serves(cluster):
+        upgrade(cluster, new)
     require("the Service has kept its address", ingress(first)["public"] == [ADDRESS])
     first.shell("muster kubectl delete service public")
     cluster.wait_until_whole(first, more_pods=1, more_endpoints=1)

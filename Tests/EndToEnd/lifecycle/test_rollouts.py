@@ -8,11 +8,11 @@ from pathlib import Path
 
 import mirror
 import pytest
-from cluster import FULL, PAIR, Cluster, objects
+from cluster import FULL, PAIR, TWO_WORKERS, Cluster, objects
 from machines import binaries, wait_until
 from support import receiver
-from support.checks import expect, require
-from support.rollouts import kill_leader_at_each_step, reboot_all, requests
+from support.checks import expect, refused, require
+from support.rollouts import kill_leader_at_each_step, reboot, reboot_all, requests
 
 
 def require_uncordoned(cluster: Cluster) -> None:
@@ -92,3 +92,20 @@ def test_reboot(cluster: Cluster) -> None:
         cluster.type(server, "muster unset notify.to notify.ping")
     finally:
         phone.stop()
+
+
+@pytest.mark.shape(TWO_WORKERS)
+def test_reboot_of_some(cluster: Cluster) -> None:
+    """Only the named machine reboots, or those that ask for it. The one on which it is typed comes last."""
+    server, patching = cluster.machines[0], "--all --if-required"
+    expect("none asks for a reboot", server, f"muster reboot {patching}", "unchanged")
+    refused("a misspelt name reboots nothing", server, "muster reboot n2 n9", "n9")
+    require("only n2 reboots", reboot(cluster, server, "n2") == ["n2"])
+    cluster.wait_until_whole(server)
+
+    for machine in server, cluster.worker:
+        machine.shell("touch /run/reboot-required")
+    require("n4 reboots, and then n1", reboot(cluster, server, patching) == ["n4", "n1"])
+    require_uncordoned(cluster)
+    cluster.wait_until_whole(server)
+    expect("none asks for another one", server, f"muster reboot {patching}", "unchanged")

@@ -34,6 +34,34 @@ def quick_package() -> Path:
     return package
 
 
+def version_of(package: Path) -> str:
+    return run_in_repository("dpkg-deb", "--field", package, "Version").strip()
+
+
+def later_release(package: Path, folder: Path, version: str, program: str = "") -> Path:
+    """Writes a package and a tar file with another version of the same length. Returns the package.
+
+    The version is replaced in the bytes of the program, unless `program` has a script to take its place.
+    """
+    old = version_of(package)
+    assert len(version) == len(old), "the program must keep its size"
+    architecture = run_in_repository("dpkg-deb", "--field", package, "Architecture").strip()
+    root, later = folder / "root", folder / f"muster_{version}_{architecture}.deb"
+    folder.mkdir(parents=True, exist_ok=True)
+    run_in_repository("dpkg-deb", "--raw-extract", package, root)
+    for file in root / "usr/bin/muster", root / "DEBIAN/control":
+        file.write_bytes(file.read_bytes().replace(old.encode(), version.encode()))
+    if program:
+        (root / "usr/bin/muster").write_text(program)
+    sums = 'cd "$0"; find usr -type f -exec md5sum {} + >DEBIAN/md5sums'
+    run_in_repository("sh", "-ec", sums, root)
+    run_in_repository("dpkg-deb", "-Znone", "--build", root, later)
+    archive = folder / f"muster-{version}-linux-{architecture}.tar.gz"
+    run_in_repository("tar", "-C", root / "usr", "-I", "gzip -1", "-cf", archive, "bin", "lib")
+    shutil.rmtree(root)
+    return later
+
+
 def last_release_package() -> Path:
     """Builds the newest recorded release from git, unless an earlier run has built it."""
     releases = [folder.name for folder in (ROOT / "Fixtures/releases").iterdir() if folder.is_dir()]

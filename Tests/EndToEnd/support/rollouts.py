@@ -55,8 +55,17 @@ def kill_leader_at_each_step(cluster: Cluster, command: str, is_done: Callable[[
 
 
 def reboot_all(cluster: Cluster, while_off: Callable[[Machine], None] = lambda _: None) -> None:
-    """Runs `muster reboot --all`. Each machine must reboot once, and never two at a time."""
-    cluster.servers[2].shell("systemd-run --quiet --collect muster reboot --all")
+    """Runs `muster reboot --all` on n3. Each machine must reboot once, and n3 last."""
+    rebooted = reboot(cluster, cluster.servers[2], "--all", while_off)
+    others = [machine.name for machine in cluster.machines if machine.name != "n3"]
+    assert rebooted == [*others, "n3"], f"these rebooted: {rebooted}"
+
+
+def reboot(
+    cluster: Cluster, typed_on: Machine, arguments: str, while_off: Callable[[Machine], None] = lambda _: None
+) -> list[str]:
+    """Runs `muster reboot`, and returns the machines that have rebooted. Never two may be off at a time."""
+    typed_on.shell(f"systemd-run --quiet --collect muster reboot {arguments}")
     rebooted: list[str] = []
 
     def has_ended() -> bool:
@@ -75,4 +84,4 @@ def reboot_all(cluster: Cluster, while_off: Callable[[Machine], None] = lambda _
         return bool(rebooted) and not sentence
 
     wait_until("the end of the reboots", has_ended, seconds=1200, pause=1)
-    assert rebooted == [machine.name for machine in cluster.machines], f"these rebooted: {rebooted}"
+    return rebooted

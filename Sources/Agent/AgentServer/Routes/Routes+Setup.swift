@@ -33,6 +33,8 @@ extension Routes {
       answer(API.checkRollout) {
         try await RolloutStepRunner(agent).check($0.body, withFiles: $0.query.flag(.withFiles))
       },
+      answer(API.rebootRequired) { _ in try await RolloutStepRunner(agent).isRebootRequired() },
+      answer(API.installing) { _ in try await RolloutStepRunner(agent).isInstalling() },
       answer(API.takeStep) { try await RolloutStepRunner(agent).take($0.body) },
       progress(API.rollOut) {
         try await RolloutOperation(agent.acting, report: $2).run($0, actor: $1)

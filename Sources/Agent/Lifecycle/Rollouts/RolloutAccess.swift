@@ -16,6 +16,10 @@ package protocol RolloutAccess: ActingNode {
   /// Throws why this node could not take its turn.
   /// - Returns: the release that it would run after an upgrade; else an empty text.
   func checkOwnTurn(in plan: RolloutPlan, withFiles: Bool) async throws -> String
+  /// Returns whether this machine's operating system asks for a reboot.
+  func isRebootRequired() async throws -> Bool
+  /// Returns whether this node is in the middle of its turn in the upgrade of muster.
+  func isInstalling() async throws -> Bool
   /// Throws if an address or an add-on of the plan cannot work. Returns notes for the operator.
   func checkFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String]
   /// Tries a new target for backups, and fetches what add-ons need. Returns notes, too.

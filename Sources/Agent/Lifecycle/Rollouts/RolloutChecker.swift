@@ -17,14 +17,18 @@ struct RolloutChecker {
 
   /// - Parameter withFiles: has the control-plane nodes store the plan's files now, so that none is
   ///   used before a majority has it.
-  /// - Returns: notes for the operator.
-  func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> [String] {
+  /// - Returns: the plan without the machines that are left out, and notes for the operator.
+  func check(_ plan: RolloutPlan, withFiles: Bool) async throws -> (
+    plan: RolloutPlan, notes: [String]
+  ) {
+    var plan = plan
     let cluster = try await node.confirmedCluster(to: "change all nodes")
     try await requireAcceptable(plan, in: cluster)
     var notes = try await node.checkFeatures(for: plan, in: cluster)
 
     let verdict = try await askNodes(about: plan, in: cluster, withFiles: withFiles)
     notes += verdict.notes
+    plan.machines?.removeAll { verdict.leftOut.contains(NodeID($0.id)) }
 
     let drained = RolloutRules.drained(by: plan, upgradingTo: verdict.release, in: cluster)
     let drains = await node.drainEffects(on: drained)
@@ -32,7 +36,7 @@ struct RolloutChecker {
 
     if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
     notes += drains.warnings.map { "note: \($0)" }
-    return notes + RolloutRules.notes(about: plan, in: cluster)
+    return (plan, notes + RolloutRules.notes(about: plan, in: cluster))
   }
 
   /// Throws unless every node agrees, or is away and may be left out.
@@ -61,18 +65,41 @@ struct RolloutChecker {
   private func ask(_ member: Member, about plan: RolloutPlan, withFiles: Bool) async
     -> Result<String, APIError>
   {
-    guard !member.record.isOutdated else { return .failure(RolloutMessages.outdated) }
     let route = API.checkRollout(plan).with(.withFiles, withFiles)
-    let fetches = plan.programs != nil || !plan.tarballs.isEmpty
+    let fetches = plan.programs != nil || plan.release != nil || !plan.tarballs.isEmpty
+    return await ask(member, route, timeout: fetches ? Self.fetchTimeout : Self.checkTimeout) {
+      try await node.checkOwnTurn(in: plan, withFiles: withFiles)
+    }
+  }
+
+  /// Returns the members whose operating systems ask for a reboot, and notes about those that
+  /// `--force` leaves out.
+  func requiringReboot(among members: [Member], isForced: Bool) async throws
+    -> (members: [Member], notes: [String])
+  {
+    let results = await members.mapConcurrently(atMost: 16) {
+      await ask($0, API.rebootRequired, timeout: Self.checkTimeout, local: node.isRebootRequired)
+    }
+    return try MachineRules.requiringReboot(Array(zip(members, results)), isForced: isForced)
+  }
+
+  /// Throws if a member says that it is in the middle of its turn in the upgrade of muster. One
+  /// that is off has no trial any more.
+  func requireNotInstalling(_ member: Member) async throws {
+    let answer = await ask(member, API.installing, timeout: .seconds(5), local: node.isInstalling)
+    if case .success(true) = answer { throw RolloutMessages.stillInstalling(member) }
+  }
+
+  private func ask<Answer>(
+    _ member: Member, _ route: Route<some Any, Answer>, timeout: Duration,
+    local: () async throws -> Answer
+  ) async -> Result<Answer, APIError> {
+    guard !member.record.isOutdated else { return .failure(RolloutMessages.outdated) }
     // Each connection from before the node lost its power fails once, and at once.
     let retryTime = node.countdown(.seconds(2))
     while true {
       do {
-        let timeout = fetches ? Self.fetchTimeout : Self.checkTimeout
-        let release = try await node.call(route, at: member, timeout: timeout) {
-          try await node.checkOwnTurn(in: plan, withFiles: withFiles)
-        }
-        return .success(release)
+        return .success(try await node.call(route, at: member, timeout: timeout, local: local))
       } catch {
         guard error.exitStatus == .unreachable, !retryTime.hasEnded,
           await node.clock.sleep(.milliseconds(100))

@@ -58,8 +58,30 @@ enum RolloutMessages {
         + "kubernetes rotate-secrets-key", .timedOut)
   }
 
+  static func lacks(_ what: String, of version: String, in setup: KubernetesSetup) -> APIError {
+    let source = setup.programs.map {
+      "If its download fails, name a mirror or a directory with the files of muster version "
+        + "--pins: muster upgrade \($0.release) --no-backup --from SOURCE"
+    }
+    let advice = (setup.missingDefaults.isEmpty ? source : nil) ?? "See: muster health"
+    return APIError(
+      "all nodes run muster \(version), but the cluster has not got \(what) yet. muster goes on "
+        + "trying. \(advice)", .timedOut)
+  }
+
+  static func notResumed(since obstacle: String) -> APIError {
+    APIError("it stays paused, since \(obstacle). See: muster status", .refused)
+  }
+
+  static func stillInstalling(_ member: Member) -> APIError {
+    APIError(
+      "the upgrade is paused, but \(member.name) is in the middle of its turn. Repeat the "
+        + "command in a minute", .timedOut)
+  }
+
   // MARK: Notes and results
 
+  static let noRebootRequired = ProgressLine(unchanged: "no machine asks for a reboot")
   static let nothingToChange = ProgressLine(unchanged: "the cluster has these settings")
 
   static func stays(_ rollout: Rollout) -> ProgressLine {
@@ -70,8 +92,9 @@ enum RolloutMessages {
     ProgressLine(progress: "the default is \(change.key)=\(change.summary)")
   }
 
-  static func leftOut(_ member: Member, _ error: APIError) -> String {
-    let outlook = error.code == .version ? "" : ", and catches up when it is back"
+  static func leftOut(_ member: Member, _ error: APIError, of plan: RolloutPlan) -> String {
+    let outlook =
+      error.code == .version || plan.task.takesMachines ? "" : ", and catches up when it is back"
     return "note: \(member.name) is left out\(outlook): \(error.error)"
   }
 

@@ -1,6 +1,8 @@
 package import AgentAPI
 package import Membership
+import NodeFiles
 import Platform
+import Projections
 
 /// The steps of `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. They check, append one
 /// event and then only watch: the leader's `RolloutDriver` gives the nodes their turns.
@@ -29,24 +31,38 @@ package struct RolloutOperation: Sendable {
     try await addingAdvice {
       switch request.action {
       case .check(let plan):
-        _ = try await checker.check(await withDirectory(plan), withFiles: false)
+        _ = try await checker.check(try await completed(plan, in: before), withFiles: false)
         return
       case .begin(let typed, let isDryRun):
-        guard let plan = try await effective(typed, in: before.setup) else {
+        guard let plan = try await effective(typed, in: before) else {
           return report(RolloutMessages.nothingToChange)
         }
         guard !isDryRun else { return try await describe(plan) }
         try await begin(plan, actor: actor, reason: request.reason)
         try await watcher.follow(isStopWanted: false)
         try await awaitPods(of: typed, after: before.setup, actor: actor, on: replica)
+      case .reboot(let names, let ifRequired, let isForced, let isDryRun):
+        let plan = try await reboot(of: names, in: before, ifRequired, isForced: isForced)
+        guard let plan else { return report(RolloutMessages.noRebootRequired) }
+        guard !isDryRun else { return try await describe(plan) }
+        try await begin(plan, actor: actor, reason: request.reason)
+        try await watcher.follow(isStopWanted: false)
+      case .completeUpgrade(let version): try await watcher.followSequels(of: version)
       case .rotateSecretsKey:
         try await beginWithSecrets(actor: actor, reason: request.reason)
         try await watcher.follow(isStopWanted: false)
       case .follow: try await watcher.follow(isStopWanted: false)
       case .resume:
+        let (cluster, health) = await replica.observed()
+        if let obstacle = cluster.setup.openRollout.flatMap({
+          RolloutView($0, in: cluster, health: health).obstacleToResuming
+        }) {
+          throw RolloutMessages.notResumed(since: obstacle)
+        }
         try await steer(request, actor: actor)
         try await watcher.follow(isStopWanted: false)
       case .pause, .abort:
+        if case .abort = request.action { try await endTurn(in: before, actor: actor) }
         try await steer(request, actor: actor)
         try await watcher.follow(isStopWanted: true)
       }
@@ -85,35 +101,52 @@ package struct RolloutOperation: Sendable {
   // MARK: A new rollout
 
   /// Returns the plan that a command stands for; nil if it would change nothing.
-  private func effective(_ typed: RolloutPlan, in setup: KubernetesSetup) async throws
-    -> RolloutPlan?
-  {
-    if typed.task == .upgrade { return await withDirectory(typed) }
-    guard typed.task == .set else { return typed }
+  private func effective(_ typed: RolloutPlan, in cluster: Cluster) async throws -> RolloutPlan? {
+    guard typed.task == .set else { return try await completed(typed, in: cluster) }
+    let setup = cluster.setup
     let (plan, defaults) = try RolloutRules.effective(typed.withIngress(in: setup), in: setup)
     for change in defaults { report(RolloutMessages.defaultValue(change)) }
     return plan.changes.isEmpty ? nil : plan
   }
 
-  /// A release like `1.35` stands for the directory of that name beside the one in use.
-  private func withDirectory(_ typed: RolloutPlan) async -> RolloutPlan {
-    guard typed.programs == nil, !typed.directory.hasPrefix("/") else { return typed }
-    let parent = await node.programDirectory().map(FileSystem.parent) ?? "/opt/kubernetes"
+  /// Adds what the command does not know to the plan of an upgrade.
+  private func completed(_ typed: RolloutPlan, in cluster: Cluster) async throws -> RolloutPlan {
     var plan = typed
-    plan.directory = "\(parent)/\(typed.directory)"
+    if let release = plan.release {
+      plan.machines = try MachineRules.installing(release.version, in: cluster)
+    } else if plan.task == .upgrade, plan.programs == nil, !plan.directory.hasPrefix("/") {
+      // A release like `1.35` stands for the directory of that name beside the one in use.
+      let parent = await node.programDirectory().map(FileSystem.parent) ?? "/opt/kubernetes"
+      plan.directory = "\(parent)/\(typed.directory)"
+    }
     return plan
   }
 
+  /// Returns nil if no machine has to reboot.
+  private func reboot(of names: [String]?, in cluster: Cluster, _ ifRequired: Bool, isForced: Bool)
+    async throws -> RolloutPlan?
+  {
+    var members = try MachineRules.rebooting(names, in: cluster, typedOn: node.file.nodeID)
+    if ifRequired {
+      let answer = try await checker.requiringReboot(among: members, isForced: isForced)
+      for note in answer.notes { report(ProgressLine(progress: note)) }
+      members = answer.members
+    }
+    var plan = RolloutPlan(.reboot)
+    plan.isForced = isForced
+    plan.machines = members.map(RolloutPlan.Machine.init)
+    return members.isEmpty ? nil : plan
+  }
+
   private func describe(_ plan: RolloutPlan) async throws {
-    let notes = try await checker.check(plan, withFiles: false)
+    let (plan, notes) = try await checker.check(plan, withFiles: false)
     let cluster = try await node.confirmedCluster(to: "change all nodes")
     report(RolloutMessages.dryRun(of: plan, in: cluster, notes: notes))
   }
 
   private func begin(_ plan: RolloutPlan, actor: String, reason: String) async throws {
-    for note in try await checker.check(plan, withFiles: true) {
-      report(ProgressLine(progress: note))
-    }
+    let (plan, notes) = try await checker.check(plan, withFiles: true)
+    for note in notes { report(ProgressLine(progress: note)) }
     try await node.append(.rolloutBegun(plan), actor: actor, reason: reason)
   }
 
@@ -134,6 +167,17 @@ package struct RolloutOperation: Sendable {
   }
 
   // MARK: A rollout that is under way
+
+  /// Pauses an upgrade of muster, and throws while a node may still get its earlier program back.
+  /// After an abort, the cluster could write events which that program cannot read.
+  private func endTurn(in cluster: Cluster, actor: String) async throws {
+    guard let open = cluster.setup.openRollout, open.plan.task == .install else { return }
+    if open.isMoving { try await steer(RolloutRequest(.pause), actor: actor) }
+    let paused = try await node.confirmedCluster(to: "steer it")
+    if let member = paused.setup.rollout?.position.step.flatMap({ paused.node($0.node) }) {
+      try await checker.requireNotInstalling(member)
+    }
+  }
 
   private func steer(_ request: RolloutRequest, actor: String) async throws {
     // The leader may take a step in the same moment.

@@ -12,6 +12,8 @@ enum RolloutRules {
     /// The release that all nodes would run; nil unless the plan is an upgrade.
     var release: String?
     var notes: [String] = []
+    /// The nodes that are away.
+    var leftOut: Set<NodeID> = []
   }
 
   /// Why a plan cannot go on without a node.
@@ -43,10 +45,13 @@ enum RolloutRules {
   }
 
   /// Returns the nodes that have to agree: those with a turn, and all control-plane nodes, which
-  /// store the plan's files.
+  /// store the plan's files. A reboot of workers needs no server's consent.
   static func asked(about plan: RolloutPlan, in cluster: Cluster) -> [Member] {
     let turns = Set(Rollout(plan, at: 0).steps(in: cluster).map(\.node))
-    return cluster.nodes.filter { $0.isActive && $0.isControlPlane || turns.contains($0.id) }
+    let asksServers =
+      plan.task != .reboot || cluster.controlPlane.contains { turns.contains($0.id) }
+    return cluster.nodes
+      .filter { asksServers && $0.isActive && $0.isControlPlane || turns.contains($0.id) }
       .sorted { $0.joinIndex < $1.joinIndex }
   }
 
@@ -67,8 +72,14 @@ enum RolloutRules {
         if let obstacle = obstacle(toLeavingOut: member, error, of: plan, in: cluster, servers) {
           throw RolloutMessages.refused(by: member, error, obstacle)
         }
-        verdict.notes.append(RolloutMessages.leftOut(member, error))
+        verdict.leftOut.insert(member.id)
+        verdict.notes.append(RolloutMessages.leftOut(member, error, of: plan))
       }
+    }
+    if let machines = plan.machines,
+      machines.allSatisfy({ verdict.leftOut.contains(NodeID($0.id)) })
+    {
+      throw RolloutMessages.conflict("none of the machines answers. See: muster status")
     }
     if plan.task == .upgrade { try requireOneFittingRelease(releases, in: cluster) }
     verdict.release = releases.keys.first
@@ -82,6 +93,7 @@ enum RolloutRules {
     _ servers: [Member]
   ) -> Obstacle? {
     guard error.exitCode.mayPass else { return .objection }
+    guard plan.machines != [RolloutPlan.Machine(member)] else { return .isNeeded }
     var forced = plan
     forced.isForced = true
     let hasMajority = 2 * servers.count { cluster.voters.contains($0.id) } > cluster.voters.count
@@ -119,7 +131,8 @@ enum RolloutRules {
     let restarted = plan.concernsOnlyNetwork ? [] : kubelets.map(\.record.kubernetes)
     var notes = [KubeletRestart.note(for: restarted)].compactMap(\.self)
     let foreign = cluster.nodes.filter { $0.isActive && $0.record.hasNoNodeKey }
-    if !foreign.isEmpty { notes.append(RolloutMessages.runByMicroK8s(foreign)) }
+    let takesAll = plan.task != .reboot || steps.count == cluster.agents.count
+    if !foreign.isEmpty, takesAll { notes.append(RolloutMessages.runByMicroK8s(foreign)) }
     let changed = Set(plan.changes.map(\.key))
     for member in cluster.nodes {
       let own = (cluster.setup.ownFlags[member.id]?.value ?? []).map(\.key)

@@ -10,6 +10,8 @@ struct RolloutWatcher {
   private static let silentWait = Duration.seconds(30)
   /// How long the leader may take to begin the next stage of a new key for Secrets.
   private static let nextStageTimeout = Duration.seconds(180)
+  /// How long a new release may take to begin with its defaults, or to download its programs.
+  private static let sequelTimeout = Duration.seconds(300)
 
   private let node: any RolloutAccess
   private let replica: any ReplicaAccess
@@ -47,6 +49,26 @@ struct RolloutWatcher {
       await replica.waitForEvent(after: index, timeout: .seconds(2))
     }
     throw RolloutMessages.nodeStops
+  }
+
+  /// Waits for the defaults and the pinned programs of a release that all nodes have got.
+  mutating func followSequels(of version: String) async throws {
+    var time = node.countdown(Self.sequelTimeout)
+    var hasSaidWait = false
+    while true {
+      let cluster = try await node.confirmedCluster(to: "follow the upgrade, which goes on")
+      switch try MachineRules.sequel(of: version, in: cluster) {
+      case .complete: return report(ProgressLine(output: "All nodes run muster \(version)."))
+      case .underWay:
+        try await follow(isStopWanted: false)
+        time = node.countdown(Self.sequelTimeout)
+      case .due(let what):
+        if time.hasEnded { throw RolloutMessages.lacks(what, of: version, in: cluster.setup) }
+        if !hasSaidWait { report(ProgressLine(progress: "waiting: the cluster gets \(what)")) }
+        hasSaidWait = true
+        try await node.pause(.seconds(1))
+      }
+    }
   }
 
   private mutating func describe(_ rollout: Rollout, _ view: RolloutView, in cluster: Cluster) async

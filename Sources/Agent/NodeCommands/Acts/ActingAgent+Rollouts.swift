@@ -29,6 +29,12 @@ extension ActingAgent: RolloutAccess {
     try await RolloutStepRunner(agent).check(plan, withFiles: withFiles)
   }
 
+  func isRebootRequired() async throws -> Bool {
+    try await RolloutStepRunner(agent).isRebootRequired()
+  }
+
+  func isInstalling() async throws -> Bool { try await RolloutStepRunner(agent).isInstalling() }
+
   func checkFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String] {
     try await FloatingAddresses(agent).requireFree(plan.changes, in: cluster)
     return try await AddOnEnabler(agent).check(plan, in: cluster)

@@ -1,6 +1,6 @@
-// A rollout takes one component after another, and for each the nodes in the order of joining. The
-// log has only the step that is under way. What each node has to run follows from it, also for
-// nodes that join or leave meanwhile.
+// A rollout takes one component after another, and for each the nodes in the order of joining. Or
+// it takes whole machines, in the order of its plan. The log has only the step that is under way.
+// What each node has to run follows from it, also for nodes that join or leave meanwhile.
 
 import PlainText
 
@@ -27,7 +27,10 @@ package struct Rollout: Hashable, Sendable {
   package var title: String { plan.title }
 
   private func rank(_ step: RolloutStep) -> (Int, UInt64) {
-    (step.component.flatMap { plan.components.firstIndex(of: $0) } ?? 0, step.joinIndex)
+    let place =
+      plan.machines?.firstIndex { $0.id == step.node.rawValue }
+      ?? step.component.flatMap { plan.components.firstIndex(of: $0) }
+    return (place ?? 0, step.joinIndex)
   }
 
   /// Returns whether the component of a step has to run with the new settings.
@@ -38,10 +41,11 @@ package struct Rollout: Hashable, Sendable {
 
   /// Returns all steps, in their order.
   package func steps(in cluster: Cluster) -> [RolloutStep] {
-    let members = cluster.nodes
-    guard plan.task != .reboot else {
-      return members.filter { $0.isActive && !$0.record.hasNoNodeKey }.map { RolloutStep($0, nil) }
+    guard !plan.task.takesMachines else {
+      let named = plan.machines?.compactMap { cluster.node(NodeID($0.id)) }.filter(\.isActive)
+      return (named ?? cluster.agents).map { RolloutStep($0, nil) }
     }
+    let members = cluster.nodes
     return plan.components.filter { cluster.setup.needsSteps($0, in: plan) }.flatMap { component in
       members.filter { $0.runs(component) }.map { RolloutStep($0, component) }
     }
@@ -113,7 +117,9 @@ extension RolloutPlan {
       components == Component.rolloutOrder
         ? "the restart of all components"
         : "the restart of \(joinedList(components.map(\.rawValue), "and"))"
-    case .reboot: "the reboot of all nodes"
+    case .reboot:
+      "the reboot of \(escapedForDisplay(shortList(machines?.map(\.name) ?? ["all nodes"])))"
+    case .install: "the upgrade to muster \(escapedForDisplay(release?.version ?? ""))"
     }
   }
 }
@@ -138,7 +144,7 @@ extension RolloutPlan {
   /// an upgrade or a key for Secrets could not read what the others write.
   private var needsAllServers: Bool {
     let keys = [SettingKey.hardening, SettingKey.ownEncryption]
-    return task == .reboot || task == .upgrade
+    return task.takesMachines || task == .upgrade
       || changes.contains { $0.key.hasPrefix("secrets.") || keys.contains($0.key) }
   }
 

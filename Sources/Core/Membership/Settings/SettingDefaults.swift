@@ -82,13 +82,6 @@ extension Cluster {
       !$0.isActive || [nil, programs.release].contains($0.record.kubernetes)
     }
   }
-
-  /// Returns whether each node that runs muster has that release of it, or a later one.
-  package func isUpgraded(to release: String) -> Bool {
-    !nodes.contains {
-      $0.isActive && !$0.record.hasNoNodeKey && $0.record.reported.precedes(release)
-    }
-  }
 }
 
 extension SettingDefinition {

@@ -24,16 +24,35 @@ package struct Setting: Hashable, Codable, Sendable {
 package struct RolloutPlan: Hashable, Codable, Sendable {
   package enum Purpose: String, Codable, CaseIterable, Sendable {
     case set, upgrade, restart, reboot
+    /// The upgrade of muster itself. `upgrade` is that of Kubernetes.
+    case install
+
+    /// Whether its turns are those of whole machines, and not of components.
+    package var takesMachines: Bool { self == .reboot || self == .install }
+  }
+
+  /// A machine that has a turn.
+  package struct Machine: Hashable, Codable, Sendable {
+    /// The `NodeID`.
+    package var id: UInt64
+    package var name: String
+
+    package init(id: UInt64, name: String) {
+      self.id = id
+      self.name = name
+    }
+
+    package init(_ member: Member) { self.init(id: member.id.rawValue, name: member.name) }
   }
 
   private enum CodingKeys: String, CodingKey {
     case task, components, changes
     case directory = "folder"
-    case isForced
+    case isForced, machines, release
   }
 
   package var task: Purpose
-  /// Whose turn it is, in this order. Empty for a reboot, which concerns whole machines.
+  /// Whose turn it is, in this order. Empty if the task takes whole machines.
   package var components: [Component]
   package var changes: [Setting] = []
   /// Where each node has the programs of an upgrade.
@@ -41,13 +60,18 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
   /// Whether it leaves out nodes that are down (see `mayLeaveOut`), and goes on where it would wait
   /// or pause for the sake of clients and pods.
   package var isForced: Bool = false
+  /// Which whole machines have a turn, in this order. It is never empty. Nil stands for all, in the
+  /// order of joining.
+  package var machines: [Machine]?
+  /// What the task `install` installs.
+  package var release: MusterRelease?
 
   /// How long pods may take to leave a node.
   package static let drainLimit: Duration = .seconds(300)
 
   package init(_ task: Purpose, of components: [Component] = Component.allCases) {
     self.task = task
-    self.components = task == .reboot ? [] : Component.rolloutOrder.filter(components.contains)
+    self.components = task.takesMachines ? [] : Component.rolloutOrder.filter(components.contains)
   }
 
   package init(changing changes: [Setting]) {
@@ -57,6 +81,7 @@ package struct RolloutPlan: Hashable, Codable, Sendable {
 
   /// Whether it has to wait for the first settings, which a cluster without Kubernetes never gets.
   package var needsKubernetes: Bool {
+    if task == .install { return false }
     let name = SettingTable.rows.clusterName.name
     return task != .set || changes.isEmpty
       || !changes.allSatisfy { SettingKey.isReceiver($0.key) || $0.key == name }

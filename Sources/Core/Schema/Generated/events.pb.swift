@@ -1707,7 +1707,7 @@ nonisolated struct WireRolloutBegun: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// set, upgrade, restart or reboot.
+  /// set, upgrade, restart, reboot or install.
   var task: String = String()
 
   /// Like kube-apiserver, in the order of their turns.
@@ -1719,7 +1719,30 @@ nonisolated struct WireRolloutBegun: Sendable {
 
   var forced: Bool = false
 
+  /// For reboot and install, in the order of their turns; none for all machines.
+  var machines: [WireRolloutBegun.Machine] = []
+
+  /// For install: the version of muster, and its files as FORMAT DIGEST SIZE ARCHITECTURE.
+  var release: String = String()
+
+  var packages: [String] = []
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  /// A machine that has a turn.
+  nonisolated struct Machine: Sendable {
+    // SwiftProtobuf.Message conformance is added in an extension below. See the
+    // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+    // methods supported on all messages.
+
+    var node: UInt64 = 0
+
+    var name: String = String()
+
+    var unknownFields = SwiftProtobuf.UnknownStorage()
+
+    init() {}
+  }
 
   init() {}
 }
@@ -4976,7 +4999,7 @@ nonisolated extension WireSettingsRecorded: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension WireRolloutBegun: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".RolloutBegun"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}task\0\u{1}components\0\u{1}changes\0\u{1}folder\0\u{1}forced\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}task\0\u{1}components\0\u{1}changes\0\u{1}folder\0\u{1}forced\0\u{1}machines\0\u{1}release\0\u{1}packages\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -4989,6 +5012,9 @@ nonisolated extension WireRolloutBegun: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.changes) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.folder) }()
       case 5: try { try decoder.decodeSingularBoolField(value: &self.forced) }()
+      case 6: try { try decoder.decodeRepeatedMessageField(value: &self.machines) }()
+      case 7: try { try decoder.decodeSingularStringField(value: &self.release) }()
+      case 8: try { try decoder.decodeRepeatedStringField(value: &self.packages) }()
       default: break
       }
     }
@@ -5010,6 +5036,15 @@ nonisolated extension WireRolloutBegun: SwiftProtobuf.Message, SwiftProtobuf._Me
     if self.forced != false {
       try visitor.visitSingularBoolField(value: self.forced, fieldNumber: 5)
     }
+    if !self.machines.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.machines, fieldNumber: 6)
+    }
+    if !self.release.isEmpty {
+      try visitor.visitSingularStringField(value: self.release, fieldNumber: 7)
+    }
+    if !self.packages.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.packages, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5019,6 +5054,44 @@ nonisolated extension WireRolloutBegun: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.changes != rhs.changes {return false}
     if lhs.folder != rhs.folder {return false}
     if lhs.forced != rhs.forced {return false}
+    if lhs.machines != rhs.machines {return false}
+    if lhs.release != rhs.release {return false}
+    if lhs.packages != rhs.packages {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireRolloutBegun.Machine: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = WireRolloutBegun.protoMessageName + ".Machine"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}name\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.node != 0 {
+      try visitor.visitSingularFixed64Field(value: self.node, fieldNumber: 1)
+    }
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireRolloutBegun.Machine, rhs: WireRolloutBegun.Machine) -> Bool {
+    if lhs.node != rhs.node {return false}
+    if lhs.name != rhs.name {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -38,10 +38,8 @@ package struct PolicyPlugin {
 
   /// Returns the program that the runtime calls. The end of a pod needs no muster.
   static func script(for directory: DataDirectory) throws -> String {
-    // A package upgrade replaces the program while the agent runs.
-    let program = try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")
-      .replacing(" (deleted)", with: "")
-    let words = [program, argument, DataDirectory.absolute(directory.path)].map(shellQuoted)
+    let words = [ThisProgram.path, argument, DataDirectory.absolute(directory.path)].map(
+      shellQuoted)
     return """
       #!/bin/sh
       case $CNI_COMMAND in

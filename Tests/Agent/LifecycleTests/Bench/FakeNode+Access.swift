@@ -190,6 +190,8 @@ extension FakeNode: RolloutAccess {
   func awaitPods(of plan: RolloutPlan, report: ProgressHandler) async throws -> String? { nil }
   func changesToPods(in plan: RolloutPlan) -> [Setting] { [] }
   func awaitAPI(at address: Address) async {}
+  func isInstalling() async throws -> Bool { false }
+  func isRebootRequired() async throws -> Bool { false }
 
   func append(_ event: SetupEvent, actor: String, reason: String) async throws {
     let request = Request(id: .generate(), command: .setUp(event), actor: actor, reason: reason)
