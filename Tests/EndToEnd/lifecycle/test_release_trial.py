@@ -11,6 +11,7 @@ from applications import ARCHITECTURE, PROGRAMS, add_metrics_stand_in, pinned_ve
 from bucket import offer_restic
 from machines import LAB, ROOT, Machine, run
 from support.packages import run_in_repository
+from support.reader import LAB_INIT
 
 HOME = "/home/user"
 LEGO = LAB / "newer/acme/usr/bin/lego"
@@ -62,7 +63,8 @@ def test_release_trial(package: Path) -> None:
     machine.shell(": >/etc/apt/sources.list")  # The lab reaches no archive of Debian.
     name, sums = f"muster_lab_{architecture}.deb", f"SHA256SUMS-{architecture}"
     shutil.copy(package, machine.path(f"{HOME}/{name}"))
-    shutil.copy(ROOT / "tools/release-steps/try", machine.path(HOME))
+    script = Path(shutil.copy(ROOT / "tools/release-steps/try", machine.path(HOME)))
+    script.write_text(script.read_text().replace("&& muster init\n", f"&& {LAB_INIT}\n"))
     machine.shell(f"chown --recursive user: {HOME}")
     trial = f"./try --on-this-machine . --stand-ins {' '.join(stand_ins())} 2>&1"
 
