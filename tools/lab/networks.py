@@ -16,7 +16,7 @@ WantedBy=multi-user.target
 
 
 def install(machine: Machine, name: str) -> None:
-    """Installs a set of Debian's packages that `tools/lab/install --networks` has fetched."""
+    """Installs a set of Debian's packages that `tools/lab/install` has fetched."""
     shutil.copytree(LAB / "packages" / name, LAB / "shared/packages" / name, dirs_exist_ok=True)
     options = "-o Dir::Etc::sourcelist=/dev/null -o DPkg::Options::=--force-unsafe-io --no-install-recommends"
     machine.shell(f"DEBIAN_FRONTEND=noninteractive apt-get -qq {options} install /shared/packages/{name}/*.deb")

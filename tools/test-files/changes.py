@@ -15,7 +15,7 @@ ALL_END_TO_END = f"{END_TO_END}.*"
 NO_END_TO_END = f"(?!{END_TO_END}).*"
 PLAYED_PAGES = (
     r".*::test_(first_application|one_machine|total_loss|board_nfs|certificates|routine_tasks|ingress_providers"
-    r"|unattended|move_to_etcd)"
+    r"|unattended|playbook|move_to_etcd)"
 )
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.
@@ -30,7 +30,7 @@ RULES = [
     (r"tools/test-files/(times|unlinted|tidy|\w+\.py)", NO_PART),
     (r"tools/command-reference", r"Program/ManualTests"),
     (r"tools/check-pins", r".*::test_pins"),
-    (r"tools/release-steps/", r".*/test_(release_trial|install|install_script)\.py::.*"),
+    (r"tools/release-steps/", r".*/test_(release_trial|install|install_script|playbook)\.py::.*"),
     (f"tools/lab/|{END_TO_END}", ALL_END_TO_END),
     (r"tools/package", f"{ALL_END_TO_END}|package|tools/package-files/stand-in"),
     (r"tools/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),

@@ -1,30 +1,23 @@
 """The line on the first page of the published site, on a bare machine."""
 
-import shutil
 from pathlib import Path
 
 import bare
 import mirror
 import pytest
-from machines import Machine, run
+from machines import Machine
 from support.checks import expect, refused
 from support.page import Command
 from support.reader import follow, type_command
-from support.releases import add_release, change, first_page_line, new_key, step
-
-ADDRESS = f"https://{mirror.SITE_HOST}"
+from support.releases import LAB_SITE, change, first_page_line, publish_in_lab
 
 
 @pytest.mark.usefixtures("lab")
 def test_install(package: Path, tmp_path: Path) -> None:
     """A changed index or package is refused. Then the line and `muster init` lead to a pod that serves a page."""
-    key, version = new_key(), run("dpkg-deb", "--field", package, "Version").strip()
-    add_release(tmp_path, version, key, package)
-    shutil.rmtree(mirror.SITE, ignore_errors=True)
-    step(key, "repository", ADDRESS, tmp_path, mirror.SITE)
-
+    version = publish_in_lab(package, tmp_path)
     bare.up(["n1"], package)
-    machine, line = Machine("n1"), first_page_line(ADDRESS)
+    machine, line = Machine("n1"), first_page_line(LAB_SITE)
     machine.shell("rm /root/muster_lab.deb; : >/etc/apt/sources.list")  # The lab reaches no archive of Debian.
     architecture = machine.shell("dpkg --print-architecture").strip()
     for name, text in ("Packages", b"muster"), (f"{version}/muster_{version}_{architecture}.deb", b"debian"):

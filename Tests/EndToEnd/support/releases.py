@@ -7,9 +7,11 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import mirror
 from machines import ROOT, LabError, run, write
 
 ARCHITECTURES = ["amd64", "arm64"]
+LAB_SITE = f"https://{mirror.SITE_HOST}"
 
 
 def new_key() -> str:
@@ -59,6 +61,15 @@ def add_release(releases: Path, version: str, key: str, package: Path | None = N
         shutil.copy(package, folder / f"muster_{version}_{architecture}.deb")
     write_checksums(folder)
     step(key, "sign", folder)
+
+
+def publish_in_lab(package: Path, releases: Path) -> str:
+    """Makes the package the only release of the site that bare machines reach, and returns its version."""
+    key, version = new_key(), run("dpkg-deb", "--field", package, "Version").strip()
+    add_release(releases, version, key, package)
+    shutil.rmtree(mirror.SITE, ignore_errors=True)
+    step(key, "repository", LAB_SITE, releases, mirror.SITE)
+    return version
 
 
 def first_page_line(address: str) -> str:
