@@ -1,4 +1,4 @@
-"""The networks in which the lab's machines can stand: a plain switch, a home and a cloud."""
+"""The networks in which the lab's machines can stand: a plain switch, one with public addresses, a home and a cloud."""
 
 import shutil
 from collections.abc import Sequence
@@ -13,6 +13,20 @@ ExecStart=/sbin/dhclient -d eth0
 [Install]
 WantedBy=multi-user.target
 """
+# muster takes a device that exists, and removes it when it needs it no more.
+WIREGUARD_UNIT = """[Unit]
+Before=muster.service
+StartLimitIntervalSec=0
+
+[Service]
+ExecStartPre=sh -c 'mkdir -p /dev/net; [ -e /dev/net/tun ] || mknod /dev/net/tun c 10 200'
+ExecStart=wireguard-go --foreground muster1
+ExecStartPost=sh -c 'until wg show muster1 listen-port; do sleep 0.1; done'
+Restart=always
+
+[Install]
+WantedBy=multi-user.target
+"""
 
 
 def install(machine: Machine, name: str) -> None:
@@ -20,6 +34,14 @@ def install(machine: Machine, name: str) -> None:
     shutil.copytree(LAB / "packages" / name, LAB / "shared/packages" / name, dirs_exist_ok=True)
     options = "-o Dir::Etc::sourcelist=/dev/null -o DPkg::Options::=--force-unsafe-io --no-install-recommends"
     machine.shell(f"DEBIAN_FRONTEND=noninteractive apt-get -qq {options} install /shared/packages/{name}/*.deb")
+
+
+def add_wireguard(machine: Machine) -> None:
+    """Installs WireGuard's tools. Where the kernel lacks the module, wireguard-go makes muster's device."""
+    install(machine, "wireguard")
+    if machine.attempt("ip link add trial type wireguard; ip link delete trial")[0] != 0:
+        write(machine.path("/etc/systemd/system/wireguard-go.service"), WIREGUARD_UNIT)
+        machine.shell("systemctl enable --now wireguard-go")
 
 
 class Network:
@@ -46,6 +68,25 @@ class Network:
 
     def _prepare(self, machine: Machine) -> None:
         """Sets a machine up as its owner or its provider would."""
+
+
+class Public(Network):
+    """The machine nK has 203.0.113.K on the switch, and an address of IPv6 until it reboots."""
+
+    GATEWAY = "203.0.113.254"
+
+    def public_address(self, machine: Machine) -> str:
+        return f"203.0.113.{machine.name[1:]}"
+
+    def boot_router(self) -> None:
+        machines.desk().shell(f"ip address replace {self.GATEWAY}/24 dev switch")
+
+    def _uplink(self, machine: Machine) -> str:
+        return f"{self.public_address(machine)} {self.GATEWAY}"
+
+    def _prepare(self, machine: Machine) -> None:
+        machine.shell(f"ip address add 2001:db8::{machine.name[1:]}/64 dev eth0 nodad")
+        add_wireguard(machine)
 
 
 class Home(Network):
@@ -147,6 +188,7 @@ class Cloud(Network):
 
     def _prepare(self, machine: Machine) -> None:
         install(machine, "ufw")
+        add_wireguard(machine)
         self.admit_nodes(machine, self.PUBLIC)
         machine.shell("ufw allow 22,80,443,6443/tcp; ufw --force enable")
 
@@ -179,12 +221,15 @@ class CloudAndHome(Cloud):
         return f"192.168.1.4 {self.GATEWAY}" if machine.name == self.AT_HOME else super()._uplink(machine)
 
     def _prepare(self, machine: Machine) -> None:
-        if machine.name != self.AT_HOME:
+        if machine.name == self.AT_HOME:
+            add_wireguard(machine)
+        else:
             super()._prepare(machine)
 
 
 PLAIN = Network()
+PUBLIC = Public()
 HOME = Home()
 CLOUD = Cloud()
 CLOUD_AND_HOME = CloudAndHome()
-NETWORKS = {"plain": PLAIN, "home": HOME, "cloud": CLOUD}
+NETWORKS = {"plain": PLAIN, "public": PUBLIC, "home": HOME, "cloud": CLOUD}

@@ -42,17 +42,66 @@ struct NetworkCalls: FeatureOperation {
   {
     guard let id = file.nodeID else { return }
     let node = components.node
-    let tunnel = TunnelChoice(directory)
-    try await tunnel.followFirewall()
-    let alone = "\(node.address)/\(node.address.isIPv6 ? 128 : 32)"
-    let address = tunnel.isTaken ? alone : ThisMachine.withPrefix(node.address)
-    var desiredRange = NodeRange(node: id, number: nil, address: address)
+    try await TunnelChoice(directory).followFirewall()
+    var desiredRange = NodeRange(node: id, number: nil, address: address(of: node))
     guard desiredRange.address != known?.address else { return }
+    // Such a node has no connections that a switch would have to keep, so it sends nothing plain.
+    let isFresh = known == nil || node.address.isPublic && known?.host?.isPublic == false
+    if isFresh, await components.networkRequirements.encryption.applies(to: [node.address]) {
+      desiredRange.encryption = NodeEncryption(.sealed, key: known?.key ?? "")
+    }
     // A Node from before the network keeps its range.
     if known == nil {
       desiredRange.number = try await podRange(of: components).flatMap(ranges.number)
     }
     try await agent.append(.rangeAssigned(desiredRange), actor: settings.name)
+  }
+
+  /// Has the log record this node's key and stage.
+  func record(_ encryption: NodeEncryption, of node: ComponentNode) async throws {
+    guard let id = file.nodeID else { return }
+    let range = NodeRange(node: id, number: nil, address: address(of: node), encryption: encryption)
+    try await agent.append(.rangeAssigned(range), actor: settings.name)
+  }
+
+  private func address(of node: ComponentNode) -> String {
+    let alone = "\(node.address)/\(node.address.isIPv6 ? 128 : 32)"
+    return TunnelChoice(directory).isTaken ? alone : ThisMachine.withPrefix(node.address)
+  }
+
+  /// Sends datagrams to WireGuard's port of a machine that has an invitation.
+  func tryPort(_ request: PortTrialRequest) async throws {
+    let cluster = try await agent.controlPlane("admit nodes").cluster()
+    let token = cluster.token(secret: Digest(secret: request.token))?.token
+    guard token?.state(at: .now, recorded: cluster.lastTime) == .active else {
+      throw APIError.forbidden
+    }
+    guard let host = AddressRange.host(in: request.host) else {
+      throw Failure("the request names no address", .usage)
+    }
+    // The new machine will have no plain way to anybody.
+    let members = cluster.setup.nodeRanges.values.compactMap { cluster.node($0.value.node) }
+    let obstacles = await withTaskGroup(of: String?.self) { calls in
+      for member in members {
+        calls.addTask { await obstacle(toWireGuardOn: member) }
+      }
+      return await calls.reduce(into: [String?]()) { $0.append($1) }
+    }
+    if let obstacle = obstacles.compactMap(\.self).min() { throw Failure(obstacle, .refused) }
+    try PortTrial.send(to: host)
+  }
+
+  /// Returns why a member cannot encrypt; nil if it can, or is down.
+  private func obstacle(toWireGuardOn member: Member) async -> String? {
+    do {
+      let why = try await agent.call(API.encryptionObstacle, at: member, timeout: .seconds(5)) {
+        try await WireGuardDevice.obstacle() ?? ""
+      }
+      return why.isEmpty ? nil : "on \(member.name), \(why)"
+    } catch {
+      logger.info("it is not known whether \(member.name) has WireGuard: \(error)")
+      return nil
+    }
   }
 
   private func podRange(of components: any ComponentAccess) async throws -> AddressRange? {

@@ -34,6 +34,10 @@ final class NetworkExchange: Sendable {
   let newFeeds = VersionSignal()
   let arrivals = VersionSignal()
 
+  /// The nodes for which the kernel has the ways, and a signal that grows when they change.
+  let applied = Shared<Set<NodeRange>>([])
+  let appliedChanges = VersionSignal()
+
   /// One for each family; none while the probes have no places.
   let networks = Shared<[ProbedNetwork]>([])
   let probeRequests = Shared(ProbeRequests())
@@ -62,9 +66,14 @@ final class NetworkExchange: Sendable {
     answering.value.contains { $0.isIPv6 == node.isIPv6 && $0.peers[node.id] != nil }
   }
 
+  func note(applied nodes: Set<NodeRange>) {
+    if applied.replace(by: nodes) != nodes { appliedChanges.raise() }
+  }
+
   /// Begins or ends a network.
   func replaceFeed(by new: Feed?) {
     networks.replace(by: [])
+    note(applied: [])
     feed.replace(by: new)
     newFeeds.raise()
   }

@@ -101,6 +101,7 @@ struct NetworkKeeper: Keeper {
       shared.replaceFeed(by: NetworkExchange.Feed(spec.ranges, after: new.table))
     }
     pass.again(after: Self.noticeInterval)
+    defer { shared.note(applied: Set(network?.applied ?? [])) }
 
     let probeRequests = shared.probeRequests.replace(by: NetworkExchange.ProbeRequests())
     if let mtu = probeRequests.mtu { network?.limitPackets(to: mtu) }
@@ -123,6 +124,6 @@ struct NetworkKeeper: Keeper {
   }
 
   private func takeNotices() -> Bool {
-    notices?.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.device) == true
+    notices?.take(of: NetworkLayout.routeProtocol, link: NetworkLayout.devicePrefix) == true
   }
 }

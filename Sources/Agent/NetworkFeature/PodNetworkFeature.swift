@@ -29,6 +29,11 @@ package struct PodNetworkFeature: AgentFeature {
       RangeFollower(node: id, shared: shared, poll: calls.change) {
         try await calls.claim($0, in: $1, for: components)
       },
+      EncryptionKeeper(
+        node: id, components: components, calls: calls,
+        pod: SystemProbeSender(in: ProbeNamespaces.pod, clock: agent.clock),
+        machine: SystemProbeSender(in: nil, clock: agent.clock)),
+      HandshakeKeeper(node: id, components: components, calls: calls),
       PolicyFollower(components: components, policy: policy, starting: starting) {
         try await policies.update(after: $0)
       },
@@ -85,6 +90,11 @@ package struct PodNetworkFeature: AgentFeature {
       },
       server.answer(API.probesAnswer) { call in
         ProbingNode(call.query).map(shared.answers) ?? false
+      },
+      server.answer(API.encryptionObstacle) { _ in try await WireGuardDevice.obstacle() ?? "" },
+      server.answer(API.tryEncryptedPort) { call in
+        try await calls.tryPort(call.body)
+        return Nothing()
       },
       server.answer(API.policyRules) { call in
         let known = call.query[.version] ?? ""

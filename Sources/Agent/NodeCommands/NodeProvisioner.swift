@@ -7,6 +7,7 @@ import Logging
 import Membership
 import NodeChanges
 import NodeFiles
+import NodeKit
 import NodeOptions
 import NodeRuntime
 import Platform
@@ -74,18 +75,10 @@ struct NodeProvisioner: NodeOperation {
       {
         throw Failure("cannot join a cluster with muster's network: \(why)", .refused)
       }
+      if answer.isEncrypted == true { try await requireEncryption(for: answer, connection) }
     }
     guard let set, !isDryRun else { return nil }
-    // The node that has just answered is reachable for certain.
-    let members = answer.members.sorted { $0.name == answer.name && $1.name != answer.name }
-    let servers = members.filter { $0.isInContact != false }.compactMap { member in
-      let given = Address(host: connection.host, port: connection.port)
-      return Digest(member.key).flatMap { key in
-        (member.name == answer.name ? given : Address(member.cluster)).map {
-          NodeAddress(member.name, at: $0, key: key)
-        }
-      }
-    }
+    let servers = servers(in: answer, connection)
     do {
       var supply = ProgramDistributor(access)
       supply.mustStop = { changes.isCancelled || isStopping }
@@ -102,6 +95,46 @@ struct NodeProvisioner: NodeOperation {
       if changes.isCancelled { throw APIError.cancelled }
       throw Failure("cannot join, and nothing was changed: \(error)", error.exitStatus)
     }
+  }
+
+  /// Returns the servers that are in contact. The first has just answered, so it is reachable.
+  private func servers(in answer: JoinAnswer, _ connection: JoinString) -> [NodeAddress] {
+    let members = answer.members.sorted { $0.name == answer.name && $1.name != answer.name }
+    return members.filter { $0.isInContact != false }.compactMap { member in
+      let given = Address(host: connection.host, port: connection.port)
+      return Digest(member.key).flatMap { key in
+        (member.name == answer.name ? given : Address(member.cluster)).map {
+          NodeAddress(member.name, at: $0, key: key)
+        }
+      }
+    }
+  }
+
+  /// Throws unless this machine has WireGuard, and a server gets a datagram to its port.
+  private func requireEncryption(for answer: JoinAnswer, _ connection: JoinString) async throws {
+    func refusal(_ why: String) -> Failure {
+      Failure(
+        "cannot join, and nothing was changed: the pods' traffic has to be encrypted, but \(why)",
+        .refused)
+    }
+    if let why = try await WireGuardDevice.obstacle() { throw refusal(why) }
+    let host = settings.address
+    // A worker behind a home's NAT joins with a warning, which names the VPN that it needs.
+    guard host.isPublic || answer.warning == nil,
+      let server = servers(in: answer, connection).first
+    else { return }
+    let route = API.tryEncryptedPort(PortTrialRequest(token: connection.token, host: "\(host)"))
+    let isOpen = try await PortTrial.passes(isIPv6: host.isIPv6) {
+      do { _ = try await access.call(route, at: server, timeout: .seconds(15)) } catch
+        where error.exitStatus == .refused
+      {
+        throw refusal("\(error)")
+      }
+    }
+    guard !isOpen else { return }
+    throw refusal(
+      "nothing from \(server.name) arrives at UDP port \(WireGuardDevice.port) of \(host). Open "
+        + "that port for all nodes, in the provider's firewall and in this machine's")
   }
 
   /// Has this node run Kubernetes from a directory. The change ends the services beside the

@@ -224,6 +224,7 @@ package indirect enum Event: Hashable, Sendable {
 extension Event {
   /// The first event schema that has all that the event says.
   package var format: Int {
+    if case .setup(.rangeAssigned(let range)) = self, range.encryption != nil { return 7 }
     if case .policyChanged(let change) = self, change.datastoreLimit != nil { return 3 }
     if case .endpointRefreshed(let refreshed) = self, refreshed.hasDetails { return 3 }
     if joined?.hasDetails == true { return 3 }

@@ -120,7 +120,7 @@ extension Event {
         .flagsReported(try nodeID(wire.node, "FlagsReported.node"), [Setting](wire.flags)))
     case .userAdded(let wire): self = .setup(.userAdded(try KubernetesUser(wire)))
     case .userRevoked(let wire): self = .setup(.userRevoked(name: wire.name))
-    case .rangeAssigned(let wire): self = .setup(.rangeAssigned(NodeRange(wire)))
+    case .rangeAssigned(let wire): self = .setup(.rangeAssigned(try NodeRange(wire)))
     case .nodeDown(let wire): self = .setup(.failover(FailoverEvent(wire)))
     case .nodeFenced(let wire): self = .setup(.failover(FailoverEvent(wire)))
     case .nodeUp(let wire): self = .setup(.failover(FailoverEvent(wire)))

@@ -53,6 +53,10 @@ extension WireEnvelope.OneOf_Event {
           $0.node = range.node.rawValue
           if let number = range.number { $0.number = UInt32(clamping: number) }
           $0.address = range.address
+          if let encryption = range.encryption {
+            $0.encryption.stage = encryption.stage.rawValue
+            $0.encryption.key = encryption.key
+          }
         })
     case .failover(let event): self.init(event)
     case .volume(let event): self.init(event)
@@ -138,10 +142,15 @@ extension KubernetesUser {
 }
 
 extension NodeRange {
-  init(_ wire: WireRangeAssigned) {
+  init(_ wire: WireRangeAssigned) throws(MalformedData) {
     self.init(
       node: NodeID(wire.node), number: wire.hasNumber ? Int(wire.number) : nil,
       address: wire.address)
+    guard wire.hasEncryption else { return }
+    guard let stage = NodeEncryption.Stage(rawValue: wire.encryption.stage) else {
+      throw .invalid("NodeEncryption.stage", why: "is not known")
+    }
+    encryption = NodeEncryption(stage, key: wire.encryption.key)
   }
 }
 
@@ -182,7 +191,7 @@ extension SetupEvent {
     case .rolloutAdvanced(let position): texts = [position.problem]
     case .userAdded(let user): texts = [user.name] + user.namespaces
     case .userRevoked(let name): texts = [name]
-    case .rangeAssigned(let range): texts = [range.address]
+    case .rangeAssigned(let range): texts = [range.address, range.key ?? ""]
     case .volume(let event): try event.checkLimits()
     case .archive(let event): try event.checkLimits()
     case .notified(let record): texts = record.open.map(String.init)

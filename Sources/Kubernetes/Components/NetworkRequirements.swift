@@ -30,6 +30,14 @@ package struct NetworkRequirements: Sendable {
   package var hasPolicies: Bool { records.has(.networkPolicy) }
   package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
 
+  /// The settings `network.encryption` and `network.key-generation`.
+  package var encryption: EncryptionMode {
+    SettingTable.rows.encryption.value(in: records.settings(of: .kubelet))
+  }
+  package var keyGeneration: String? {
+    SettingTable.rows.keyGeneration.value(in: records.settings(of: .kubelet))
+  }
+
   /// False if kube-proxy has the mode `nftables`.
   package var needsIptables: Bool {
     ProxyMode.needsIptables(records.settings(of: .proxy)[ProxyMode.key])

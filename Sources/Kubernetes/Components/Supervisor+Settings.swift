@@ -1,8 +1,10 @@
 // The cluster's settings on this node, and its turns in a rollout.
 
 package import AgentAPI
+import Basics
 package import Membership
 import Platform
+import PodNetwork
 
 extension Supervisor {
   /// Whether the components have never run in this cluster, and wait for its settings.
@@ -58,6 +60,11 @@ extension Supervisor {
     if AddOn.network.isOn(in: values) {
       try await networkRequirements.requirePossible(in: node.directory)
     }
+    if SettingTable.rows.encryption.value(in: values) == .on,
+      let why = try await WireGuardDevice.obstacle()
+    {
+      throw Failure(why, .refused)
+    }
     try rules.coreDNS.requirePossible(values, on: self)
     try rules.containerd.requirePossible(values, on: self)
     for component in plan.components where runs(component) {
@@ -69,13 +76,14 @@ extension Supervisor {
 
   // MARK: A turn
 
-  /// Waits until all components that should run are ready, and throws why one is not.
+  /// Waits until all components that should run are ready, and throws why one is not. It keeps
+  /// no other command waiting.
   package func awaitComponents() async throws {
     guard !records.isStopped else { return }
-    try await alone {
-      try await nextRound()
-      try await settle(startableComponents)
-    }
+    try requireProcesses()
+    try requireRecords()
+    try await nextRound()
+    try await settle(startableComponents)
   }
 
   /// Takes a turn, after `adopt`, and waits until its component is ready.
@@ -83,7 +91,7 @@ extension Supervisor {
   package func take(_ turn: NodeSettings.RolloutStep, isDrained: Bool) async throws -> StepOutcome {
     guard !records.isStopped else { return isStoppedForShutdown ? .pending : .done }
     guard let component = turn.component else {
-      try await awaitComponents()
+      try await alone { try await awaitComponents() }
       return .done
     }
     return try await alone {

@@ -38,6 +38,12 @@ enum FirewallExceptions {
       }
   }
 
+  /// Returns the line that puts one rule into such a place, beside muster's other rules.
+  static func addition(of rule: String, to listing: String) -> [String] {
+    // Under another comment, they count as the operator's, and so keep their places.
+    changes(toHave: [rule: rule], in: listing.replacing("muster-pods-", with: "kept-"))
+  }
+
   /// Returns the chains to which the rules of a listing send every packet.
   static func unconditionalJumps(in listing: String) -> [String] {
     listing.split(separator: "\n").compactMap(unconditionalTarget).map(String.init).filter {

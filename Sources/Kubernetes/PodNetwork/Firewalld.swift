@@ -14,23 +14,28 @@ enum Firewalld {
 
   /// Returns the options of firewall-cmd for all that `rules` lack.
   /// - Parameter zone: that of the node's link; nil for the default zone.
-  static func additions(for pods: [AddressRange], zone: String?, to rules: String) -> [[String]] {
+  static func additions(
+    for pods: [AddressRange], ports: [Int] = [NetworkLayout.port], zone: String?, to rules: String
+  ) -> [[String]] {
     let sources = pods.filter { rules.firstRange(of: "saddr \($0) ") == nil }
     var additions = sources.map { ["--zone=trusted", "--add-source=\($0)"] }
-    // muster's own table drops what strangers send there.
-    if rules.firstRange(of: "udp dport \(NetworkLayout.port) ") == nil {
-      let port = "--add-port=\(NetworkLayout.port)/udp"
+    // muster's own table, or WireGuard, drops what strangers send there.
+    for number in ports where rules.firstRange(of: "udp dport \(number) ") == nil {
+      let port = "--add-port=\(number)/udp"
       additions.append(zone.map { ["--zone=\($0)", port] } ?? [port])
     }
     return additions
   }
 
   /// Lets the pods and the tunnel through, and returns the options with which it did.
-  static func open(for pods: [AddressRange], link: String?) async throws -> [[String]] {
-    guard let rules = try await rules(), !additions(for: pods, zone: nil, to: rules).isEmpty else {
+  static func open(for pods: [AddressRange], ports: [Int], link: String?) async throws -> [[String]]
+  {
+    guard let rules = try await rules(),
+      !additions(for: pods, ports: ports, zone: nil, to: rules).isEmpty
+    else {
       return []
     }
-    let additions = additions(for: pods, zone: try await zone(of: link), to: rules)
+    let additions = additions(for: pods, ports: ports, zone: try await zone(of: link), to: rules)
     for options in additions { try await LocalMachine.run(["firewall-cmd"] + options) }
     return additions
   }

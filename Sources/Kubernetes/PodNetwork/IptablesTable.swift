@@ -31,6 +31,14 @@ package struct IptablesTable: Sendable {
     throw answer.failure(of: tool)
   }
 
+  /// Makes changes like `-A CHAIN RULE`, all or none.
+  func change(_ lines: [String]) async throws {
+    guard !lines.isEmpty else { return }
+    try await LocalMachine.run(
+      [tool + "-restore", "--wait", "--noflush"],
+      .init(input: "*\(name)\n\(lines.joined(separator: "\n"))\nCOMMIT\n"))
+  }
+
   /// Returns whether one of some chains exists, and has a rule that iptables cannot read.
   func hasUnreadableChain(among chains: [String]) async throws -> Bool {
     guard LocalMachine.find(tool) != nil else { return false }

@@ -74,8 +74,7 @@ enum KernelNetwork {
   // MARK: Links
 
   /// Returns nil only if the kernel says that there is no such device.
-  static func tunnel() async throws -> Link? {
-    let device = NetworkLayout.device
+  static func link(named device: String) async throws -> Link? {
     guard try LocalMachine.device(device) != nil else { return nil }
     let links: [Link] = try await read("ip -json address show dev \(device)")
     guard let link = links.first else { throw Failure("ip does not show the device \(device)") }
@@ -114,7 +113,9 @@ enum KernelNetwork {
     let lines: [Line] = try await read(
       "ip -json -\(isIPv6 ? 6 : 4) route show proto \(NetworkLayout.routeProtocol)")
     return lines.compactMap { line in
-      guard let range = line.dst.flatMap({ AddressRange($0) }) else { return nil }
+      let single = host(line.dst).flatMap { AddressRange(only: $0) }
+      guard let range = single ?? line.dst.flatMap({ AddressRange($0) }) else { return nil }
+      if line.dev == WireGuardDevice.name { return .encrypted(range) }
       guard let via = host(line.gateway) else { return .unreachable(range) }
       return .route(range, via: via, isTunnel: line.dev == NetworkLayout.device)
     }
@@ -193,10 +194,7 @@ enum KernelNetwork {
       lines = FirewallExceptions.changes(
         toHave: possible, in: chains.sorted { $0.key < $1.key }.map(\.value).joined())
     }
-    guard !lines.isEmpty else { return }
-    try await LocalMachine.run(
-      [table.tool + "-restore", "--wait", "--noflush"],
-      .init(input: "*filter\n\(lines.joined(separator: "\n"))\nCOMMIT\n"))
+    try await table.change(lines)
   }
 
   /// Returns the listings of the built-in chains, and of those to which they send every packet.

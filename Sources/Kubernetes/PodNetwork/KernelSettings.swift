@@ -42,6 +42,27 @@ package enum KernelSettings {
     try? await set(path, "4")
   }
 
+  /// Has a device take packets whose answers leave by another one.
+  /// - Returns: its earlier value of `rp_filter`; nil if it took them already.
+  static func loosenPathFilter(of device: String) async throws -> String? {
+    guard let own = try await LocalMachine.text(of: pathFilter(of: device)) else { return nil }
+    let all = try await LocalMachine.text(of: pathFilter(of: "all")) ?? ""
+    // The kernel takes the larger one. 1 is strict, and 2 is loose.
+    guard max(own, all) == "1\n" else { return nil }
+    try await set(pathFilter(of: device), "2")
+    return own
+  }
+
+  /// Takes that back, unless the device is gone or has got another value meanwhile.
+  static func restorePathFilter(of device: String, to value: String) async throws {
+    guard try await LocalMachine.text(of: pathFilter(of: device)) == "2\n" else { return }
+    try await set(pathFilter(of: device), value)
+  }
+
+  private static func pathFilter(of device: String) -> String {
+    "\(base)ipv4/conf/\(device)/rp_filter"
+  }
+
   /// Changes a switch of those devices that have one value.
   private static func change(
     _ name: String, in directory: String, from old: String, to new: String,

@@ -3,7 +3,7 @@
 // Pods hang on routed veth pairs, so no bridge and no br_netfilter is needed. Two nodes on one link
 // route directly. All others use a VXLAN device that learns nothing: a route leads to the first
 // address of the peer's range, a neighbour entry from there to a MAC that follows from its number,
-// and a forwarding entry from that to the peer.
+// and a forwarding entry from that to the peer. WireGuard replaces both ways: see `PeerPaths`.
 
 package import Basics
 import KubernetesObjects
@@ -16,10 +16,18 @@ enum NetworkEntry: Hashable, Sendable {
   case forwarding(mac: String, to: Host)
   case neighbour(Host, mac: String)
   case route(AddressRange, via: Host, isTunnel: Bool)
+  /// A route into WireGuard's device.
+  case encrypted(AddressRange)
   /// Keeps packets for unknown pods off the default route.
   case unreachable(AddressRange)
 
-  var isRoute: Bool { if case .route = self { true } else { false } }
+  /// The addresses of a peer that it leads to; nil unless it is such a route.
+  var destination: AddressRange? {
+    switch self {
+    case .route(let range, _, _), .encrypted(let range): range
+    case .member, .forwarding, .neighbour, .unreachable: nil
+    }
+  }
 
   /// An entry replaces the one with its key.
   var key: String {
@@ -27,7 +35,7 @@ enum NetworkEntry: Hashable, Sendable {
     case .member(let host): "member \(host)"
     case .forwarding(let mac, _): mac
     case .neighbour(let host, _): "neighbour \(host)"
-    case .route(let range, _, _), .unreachable(let range): "\(range)"
+    case .route(let range, _, _), .encrypted(let range), .unreachable(let range): "\(range)"
     }
   }
 }
@@ -50,7 +58,19 @@ struct NetworkCommands: Equatable, Sendable {
       append(.route(range, via: via, isTunnel: false), isAdded: false)
     }
     // Neighbours sort before the routes that lead to them.
-    for entry in added.sorted(by: { $0.key > $1.key }) { append(entry, isAdded: true) }
+    for entry in added.sorted(by: { $0.key > $1.key }) {
+      // Nor does it while WireGuard has that address. Pods would notice a gap between two routes.
+      guard case .route(let range, let via, true) = entry, range.isIPv6,
+        range.isSingle || removed.contains(.encrypted(range))
+      else {
+        append(entry, isAdded: true)
+        continue
+      }
+      let gateway = "\(via)/128 dev \(NetworkLayout.device) proto \(NetworkLayout.routeProtocol)"
+      ip.append("route replace \(gateway)")
+      append(entry, isAdded: true)
+      ip.append("route del \(gateway)")
+    }
     for entry in removed where !replaced.contains(entry.key) { append(entry, isAdded: false) }
   }
 
@@ -58,6 +78,8 @@ struct NetworkCommands: Equatable, Sendable {
     let verb = isAdded ? "replace" : "del"
     let tunnel = NetworkLayout.device
     let owner = "proto \(NetworkLayout.routeProtocol)"
+    // Without the lock, older kernels forward larger packets all the same.
+    let size = (isAdded ? mtu.map { " mtu lock \($0)" } : nil) ?? ""
     switch entry {
     case .member(let host):
       nft.append("\(isAdded ? "add" : "delete") element inet muster members { \(host) }")
@@ -67,9 +89,9 @@ struct NetworkCommands: Equatable, Sendable {
       ip.append("neighbour \(verb) \(host) dev \(tunnel) lladdr \(mac) nud permanent")
     case .route(let range, let via, let isTunnel):
       let way = isAdded ? " via \(via)" + (isTunnel ? " dev \(tunnel) onlink" : "") : ""
-      // Without the lock, older kernels forward larger packets all the same.
-      let size = isAdded ? mtu.map { " mtu lock \($0)" } : nil
-      ip.append("route \(verb) \(range)\(way) \(owner)\(size ?? "")")
+      ip.append("route \(verb) \(range)\(way) \(owner)\(size)")
+    case .encrypted(let range):
+      ip.append("route \(verb) \(range) dev \(WireGuardDevice.name) \(owner)\(size)")
     case .unreachable(let range): ip.append("route \(verb) unreachable \(range) \(owner)")
     }
   }
@@ -78,6 +100,8 @@ struct NetworkCommands: Equatable, Sendable {
 /// The network of one node.
 package struct NetworkLayout: Equatable, Sendable {
   package static let device: String = "muster0"
+  /// What the names of that device and of WireGuard's begin with.
+  package static let devicePrefix: String = "muster"
   /// Not 8472 or 4789, which other overlays on the machine may have.
   package static let port: Int = 8473
   package static let dnsPort: Int = KubernetesNames.dnsPort
@@ -87,6 +111,9 @@ package struct NetworkLayout: Equatable, Sendable {
   let ranges: PodRanges
   let number: Int
   let host: Host
+  let stage: NodeEncryption.Stage
+  /// The node's public key for WireGuard.
+  let key: String?
   /// The device that has `host`. Behind NAT none has, and packets arrive at another address.
   var uplink: String?
   /// Nil if every machine may reach the pods.
@@ -102,6 +129,8 @@ package struct NetworkLayout: Equatable, Sendable {
     self.ranges = ranges
     self.number = number
     self.host = host
+    stage = own.stage
+    key = own.key
     self.link = link
     self.alwaysTunnels = alwaysTunnels
   }
@@ -125,25 +154,59 @@ package struct NetworkLayout: Equatable, Sendable {
       && AddressRange(peer.address)?.contains(host) == true
   }
 
+  func paths(to peer: NodeRange) -> PeerPaths {
+    PeerPaths(stage, peer.stage, haveKeys: key != nil && peer.key != nil)
+  }
+
+  /// The UDP ports at which the pods' packets arrive.
+  var ports: [Int] { stage == .plain ? [Self.port] : [Self.port, WireGuardDevice.port] }
+
+  /// Whether a packet and its answer may take different ways, which `rp_filter` would forbid.
+  var isSwitching: Bool { stage != .plain && stage != .sealed }
+
+  /// Returns the peers of WireGuard's device, by their keys.
+  func wireGuardPeers(among nodes: some Sequence<NodeRange>) -> [String: WireGuardPeer] {
+    nodes.reduce(into: [:]) { peers, node in
+      guard let key = node.key, let theirs = node.number, theirs != number, let other = node.host,
+        other.isIPv6 == host.isIPv6
+      else { return }
+      peers[key] = WireGuardPeer(
+        endpoint: "\(other.bracketed):\(WireGuardDevice.port)",
+        ranges: Set(ranges[theirs].map(\.description)))
+    }
+  }
+
   /// Returns what the node needs for a peer, or for itself.
   func entries(for peer: NodeRange) -> [NetworkEntry] {
     guard let theirs = peer.number, let other = peer.host, other.isIPv6 == host.isIPv6 else {
       return []
     }
     guard theirs != number else { return ranges.whole.map(NetworkEntry.unreachable) }
+    let paths = paths(to: peer)
+    if paths.isSealed {
+      // Without both keys there is no route at all, and so never a plain one.
+      return key == nil || peer.key == nil ? [] : ranges[theirs].map(NetworkEntry.encrypted)
+    }
     let isDirect = isDirect(to: peer)
     var entries: [NetworkEntry] = [.member(other)]
     let tunnelled = ranges[theirs].filter { !isDirect || $0.isIPv6 != other.isIPv6 }
     if !tunnelled.isEmpty { entries.append(.forwarding(mac: Self.mac(theirs), to: other)) }
-    return entries
-      + ranges[theirs].flatMap { range -> [NetworkEntry] in
-        tunnelled.contains(range)
-          ? [
-            .neighbour(range[0], mac: Self.mac(theirs)),
-            .route(range, via: range[0], isTunnel: true),
-          ]
-          : [.route(range, via: other, isTunnel: false)]
+    for range in ranges[theirs] {
+      let isTunnel = tunnelled.contains(range)
+      func route(to target: AddressRange, isEncrypted: Bool) -> NetworkEntry {
+        isEncrypted
+          ? .encrypted(target)
+          : .route(target, via: isTunnel ? range[0] : other, isTunnel: isTunnel)
       }
+      if isTunnel { entries.append(.neighbour(range[0], mac: Self.mac(theirs))) }
+      entries.append(route(to: range, isEncrypted: paths.encryptsPods))
+      if paths.encryptsProbes != paths.encryptsPods,
+        let probes = AddressRange(only: ProbeNamespaces.address(in: range))
+      {
+        entries.append(route(to: probes, isEncrypted: paths.encryptsProbes))
+      }
+    }
+    return entries
   }
 
   // MARK: The firewall
@@ -174,7 +237,7 @@ package struct NetworkLayout: Equatable, Sendable {
     return [
       (
         "arriving", "filter hook prerouting priority -300",
-        ["\(tunnel) \(forged) drop", "\(tunnel) \(outer) saddr @members notrack"]
+        ["\(tunnel) \(forged) drop", "\(tunnel) \(outer) saddr @members notrack"] + seal
       ),
       (
         "leaving", "filter hook output priority -300", ["\(tunnel) \(outer) daddr @members notrack"]
@@ -187,11 +250,38 @@ package struct NetworkLayout: Equatable, Sendable {
       ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),
       ("translated", "nat hook postrouting priority 101", masquerade),
       // Before kube-proxy masquerades.
-      ("identified", "nat hook postrouting priority 99", identification),
+      (
+        "identified", "nat hook postrouting priority 99", maySwitch ? steadySources : identification
+      ),
       // After connection tracking, and before a published port becomes a pod's.
       ("guarded", "filter hook prerouting priority -150", firewall?.rules(for: self) ?? []),
     ]
   }
+
+  /// Drops what claims to come from another node's pod, unless WireGuard has vouched for it.
+  private var seal: [String] {
+    guard stage == .sealed else { return [] }
+    return zip(ranges.whole, ranges[number]).map { all, own in
+      let ip = all.isIPv6 ? "ip6" : "ip"
+      return "iifname != \"\(WireGuardDevice.name)\" \(ip) saddr \(all) \(ip) saddr != \(own) drop"
+    }
+  }
+
+  private var maySwitch: Bool { stage != .plain || host.isPublic }
+
+  /// Gives packets to the pods of peers a source that holds on every way. WireGuard takes only
+  /// the addresses of pods, and a masqueraded connection ends when its route gets another device.
+  private var steadySources: [String] {
+    zip(ranges.whole, ranges[number]).flatMap { all, own in
+      let ip = all.isIPv6 ? "ip6" : "ip"
+      return [Self.markedByKubeProxy, "\(ip) saddr != \(all)"].map {
+        "\(ip) daddr \(all) \(ip) daddr != \(own) \($0) snat \(ip) to \(own[0]) fully-random"
+      }
+    }
+  }
+
+  /// kube-proxy marks what it would masquerade, and then removes the mark.
+  private static let markedByKubeProxy = "meta mark & 0x4000 != 0 meta mark set meta mark ^ 0x4000"
 
   /// Gives the node's own packets to the pods of peers the address by which peers know it. The
   /// kernel may choose another address of the link, which their firewalls would drop.
@@ -203,8 +293,7 @@ package struct NetworkLayout: Equatable, Sendable {
     let direct =
       "oifname != \"\(Self.device)\" \(ip) daddr \(pods) \(ip) daddr != \(ranges[number][family])"
     let sources = [
-      // kube-proxy marks what it would masquerade, and then removes the mark.
-      "meta mark & 0x4000 != 0 meta mark set meta mark ^ 0x4000",
+      Self.markedByKubeProxy,
       // The machine's own packets have arrived at no device.
       "meta iif 0 \(ip) saddr != \(host) \(ip) saddr != \(pods)",
     ]
@@ -234,6 +323,9 @@ package struct NetworkLayout: Equatable, Sendable {
       rules += ["INPUT", "OUTPUT"].map { "\($0) -p udp --dport \(Self.port)" }
     }
     rules.append("OUTPUT -d \(pods)")
+    if pods.isIPv6 == host.isIPv6, stage != .plain {
+      rules += ["INPUT", "OUTPUT"].map { "\($0) -p udp --dport \(WireGuardDevice.port)" }
+    }
     return Dictionary(
       uniqueKeysWithValues: rules.enumerated().map { place, rule in
         let comment = "muster-pods-\(place)-\(pods)"

@@ -62,6 +62,9 @@ extension NodeNetwork {
       { try await KernelNetwork.run("nft", ["table inet muster", "delete table inet muster"]) },
       { if record?.hasPortTable == true { try await HostPorts.removeTables() } },
       removeTunnel,
+      { if record?.hasWireGuard == true { try await WireGuardDevice.remove() } },
+      WireGuardKeys(directory).remove,
+      { try await restorePathFilters(of: record) },
       { try await removeRoutes(isIPv6: false) },
       { if try await KernelSettings.hasIPv6() { try await removeRoutes(isIPv6: true) } },
     ]

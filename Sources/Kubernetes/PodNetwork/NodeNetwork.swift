@@ -41,6 +41,10 @@ package struct NodeNetwork: Sendable {
     var firewalld: [[String]]?
     /// Whether portmap was ever told to use a table of nftables.
     var hasPortTable: Bool?
+    /// Whether WireGuard's device is this node's to remove.
+    var hasWireGuard: Bool?
+    /// The values of `rp_filter` from before a switch, by device.
+    var pathFilters: [String: String]?
   }
 
   private let directory: DataDirectory
@@ -52,6 +56,8 @@ package struct NodeNetwork: Sendable {
   package private(set) var layout: NetworkLayout?
   private var entries: [NetworkEntry: Int] = [:]
   private var sizes: PacketSizes?
+  /// The nodes for which the kernel has the ways; none until it has.
+  package private(set) var applied: [NodeRange] = []
   /// What the last repair has found and must leave to the operator.
   package private(set) var conflict: String?
   /// The address of a tunnel that an earlier start of the agent has made.
@@ -78,7 +84,8 @@ package struct NodeNetwork: Sendable {
     record = Record(
       cluster: cluster, plugins: spec.plugins, table: known?.table ?? RangeTable(),
       pathMTU: spec.mtu == nil ? known?.pathMTU : nil, firewalld: saved?.firewalld,
-      hasPortTable: saved?.hasPortTable)
+      hasPortTable: saved?.hasPortTable, hasWireGuard: saved?.hasWireGuard,
+      pathFilters: saved?.pathFilters)
     if let own, try LocalMachine.device(NetworkLayout.device) != nil {
       let earlier = NetworkLayout(own, in: spec.ranges, alwaysTunnels: spec.alwaysTunnels)
       inheritedAddress = earlier?.addresses[0]
@@ -119,7 +126,8 @@ package struct NodeNetwork: Sendable {
   /// Follows a change of the nodes, at a cost that follows that change.
   package mutating func apply(_ change: RangeTable) async throws {
     let replaced = record.table.merge(change)
-    guard let layout, !change.isWhole, change.ranges[layout.number] == nil else {
+    let hasKeys = (replaced + change.ranges.values).contains { $0.encryption != nil }
+    guard let layout, !change.isWhole, change.ranges[layout.number] == nil, !hasKeys else {
       return try await repair()
     }
     var counts: [NetworkEntry: Int] = [:]
@@ -134,6 +142,7 @@ package struct NodeNetwork: Sendable {
     }
     try await KernelNetwork.run(
       NetworkCommands(adding: added, removing: removed, mtu: sizes?.routes))
+    applied = Array(table.ranges.values)
   }
 
   /// Compares everything with what the kernel has, and changes what differs.
@@ -145,6 +154,8 @@ package struct NodeNetwork: Sendable {
     new.uplink = link?.ifname
     new.firewall = spec.firewall
     let isNew = new != layout
+    // A step of a switch must not disturb the probes that prove it.
+    let hasMoved = new.addresses != layout?.addresses || new.stage == layout?.stage && isNew
     entries = Dictionary(
       table.ranges.values.flatMap(new.entries).map { ($0, 1) }, uniquingKeysWith: +)
     let hasIptables = try await findIptables()
@@ -163,12 +174,16 @@ package struct NodeNetwork: Sendable {
         "\(error). The kernel \(try await KernelSettings.release()) lacks a part of nftables: "
           + "install its modules, or boot a kernel with NF_TABLES_INET, NFT_NAT and NFT_COMPAT")
     }
-    let newSizes = PacketSizes(
-      fitting: new.mtu(onLinkWith: link?.mtu ?? 1500), path: record.pathMTU, chosen: spec.mtu)
+    let newSizes = packetSizes(of: new, onLinkWith: link?.mtu ?? 1500)
     // Until the end, so that a repair that fails is made in full again.
     let isResized = exchange(&sizes, with: nil) != newSizes
     try await repairTunnel(new, on: link, mtu: newSizes.tunnel)
     layout = new
+    do { try await repairEncryption(new, mtu: newSizes.encrypted) } catch {
+      // The way back must work without WireGuard. `HandshakeKeeper` reports its lack until then.
+      if new.stage != .opening, new.stage != .opened { failure = failure ?? error }
+      try dropRoutesWithoutDevice()
+    }
     try await KernelSettings.forgetUnansweredConnectionsSoon()
     found += try await KernelNetwork.tunnelEntries()
     for range in spec.ranges.whole {
@@ -179,24 +194,73 @@ package struct NodeNetwork: Sendable {
       new.plugins(mtu: newSizes.pods, prefix: spec.plugins.prefix, hasIptables: hasIptables),
       withPolicies: spec.hasPolicies, directory)
     let wanted = Set(entries.keys)
-    let missing = wanted.subtracting(isResized ? found.filter { !$0.isRoute } : found)
+    let missing = wanted.subtracting(isResized ? found.filter { $0.destination == nil } : found)
     try await KernelNetwork.run(
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
+    applied = Array(table.ranges.values)
+    do { try await endSwitch(new) } catch { failure = failure ?? error }
     for range in spec.services { try await KernelNetwork.routeServices(range) }
     let ranges = spec.ranges[new.number]
     do {
-      try await repairProbePlaces(in: ranges, mtu: newSizes.pods, isNew: isNew || isResized)
+      try await repairProbePlaces(in: ranges, mtu: newSizes.pods, isNew: hasMoved || isResized)
       sizes = newSizes
     } catch {
       failure = failure ?? error
     }
-    try await openFirewalld(link: link?.ifname)
+    try await openFirewalld(ports: new.ports, link: link?.ifname)
     if !ranges[0].isIPv6 { try await checkRoutes(as: new.number) }
     let hostPorts = HostPorts(plugins: spec.plugins, ranges: ranges, hasIptables: hasIptables)
     try await hostPorts.restore(rewriting: brokenSandboxes)
     brokenSandboxes = []
     if let failure { throw failure }
+  }
+
+  private func packetSizes(of layout: NetworkLayout, onLinkWith mtu: Int) -> PacketSizes {
+    PacketSizes(
+      fitting: layout.mtu(onLinkWith: mtu), path: record.pathMTU, chosen: spec.mtu,
+      encrypting: layout.stage == .plain ? nil : mtu - WireGuardDevice.overhead)
+  }
+
+  /// Without WireGuard's device, no route leads into it. The plain ones have to go all the same.
+  private mutating func dropRoutesWithoutDevice() throws {
+    guard try !WireGuardDevice.exists else { return }
+    entries = entries.filter { if case .encrypted = $0.key { false } else { true } }
+  }
+
+  /// Has the node accept what its peers may encrypt, before any route leads into WireGuard.
+  private mutating func repairEncryption(_ layout: NetworkLayout, mtu: Int) async throws {
+    guard let key = layout.key else { return }
+    record.hasWireGuard = true
+    try save()
+    try await WireGuardDevice.repair(
+      addresses: layout.addresses, mtu: mtu, publicKey: key,
+      peers: layout.wireGuardPeers(among: table.ranges.values), keys: WireGuardKeys(directory))
+    guard layout.isSwitching else { return }
+    for device in [layout.uplink, NetworkLayout.device, WireGuardDevice.name].compactMap(\.self) {
+      guard let earlier = try await KernelSettings.loosenPathFilter(of: device) else { continue }
+      record.pathFilters = (record.pathFilters ?? [:]).merging([device: earlier]) { $1 }
+      try save()
+    }
+  }
+
+  /// Removes what only a switch has needed, once the routes have changed.
+  private mutating func endSwitch(_ layout: NetworkLayout) async throws {
+    guard !layout.isSwitching else { return }
+    try await Self.restorePathFilters(of: record)
+    record.pathFilters = nil
+    if layout.stage == .plain, record.hasWireGuard == true {
+      try await WireGuardDevice.remove()
+      try WireGuardKeys(directory).remove()
+      record.hasWireGuard = nil
+    }
+    try save()
+  }
+
+  static func restorePathFilters(of record: Record?) async throws {
+    for (device, value) in record?.pathFilters ?? [:] {
+      try await KernelSettings.restorePathFilter(of: device, to: value)
+    }
   }
 
   private mutating func findIptables() async throws -> Bool {
@@ -218,8 +282,12 @@ package struct NodeNetwork: Sendable {
     guard spec.hasProbes else { return }
     let numbers = table.ranges.keys
     let ranges = spec.ranges
+    // During a switch, the probes have routes of their own.
+    let own = Set(entries.keys.compactMap(\.destination).filter(\.isSingle).map { "\($0[0])" })
     conflict =
-      routes.compactMap { $0.conflict(in: ranges, ownNumber: number, numbers: numbers) }.first
+      routes.filter { !own.contains($0.destination) }.compactMap {
+        $0.conflict(in: ranges, ownNumber: number, numbers: numbers)
+      }.first
   }
 
   /// Removes the network, also what a repair has made after another process removed the record.
@@ -242,8 +310,8 @@ package struct NodeNetwork: Sendable {
     }
   }
 
-  private mutating func openFirewalld(link: String?) async throws {
-    for options in try await Firewalld.open(for: spec.ranges.whole, link: link)
+  private mutating func openFirewalld(ports: [Int], link: String?) async throws {
+    for options in try await Firewalld.open(for: spec.ranges.whole, ports: ports, link: link)
     where record.firewalld?.contains(options) != true {
       record.firewalld = (record.firewalld ?? []) + [options]
     }
@@ -272,7 +340,7 @@ package struct NodeNetwork: Sendable {
     async throws
   {
     let device = NetworkLayout.device
-    let tunnel = try await KernelNetwork.tunnel()
+    let tunnel = try await KernelNetwork.link(named: device)
     var lines: [String] = []
     // Peers take packets only from the node's address. While the link lacks that, nothing changes.
     let actualSource = link == nil ? nil : try KernelNetwork.tunnelSource()

@@ -8,6 +8,10 @@ package struct ProbedNetwork: Sendable {
     /// The address of the node's probes.
     package let address: Host
     package let isDirect: Bool
+    /// Whether WireGuard carries the probes.
+    package let isEncrypted: Bool
+    /// Whether the pods still take another way than the probes.
+    package let isOnTrial: Bool
   }
 
   /// The range of all pods.
@@ -39,9 +43,12 @@ package struct ProbedNetwork: Sendable {
     order = others.map(\.value.node)
     peers = others.reduce(into: [:]) { peers, other in
       let range = layout.ranges[other.key][family]
+      let paths = layout.paths(to: other.value)
+      let isDirect = layout.isDirect(to: other.value) && range.isIPv6 == layout.host.isIPv6
       peers[other.value.node] = Peer(
         address: ProbeNamespaces.address(in: range),
-        isDirect: layout.isDirect(to: other.value) && range.isIPv6 == layout.host.isIPv6)
+        isDirect: isDirect && !paths.encryptsProbes, isEncrypted: paths.encryptsProbes,
+        isOnTrial: paths.encryptsProbes != paths.encryptsPods)
     }
   }
 }

@@ -203,6 +203,12 @@ package enum API {
   package static let probePeer = Get<String>(.GET, "/v1/probes/peer", .member, on: .cluster)
   /// Whether the probes of this node answer those of the node with the id `node`.
   package static let probesAnswer = Get<Bool>(.GET, "/v1/probes/answer", .peer, on: .cluster)
+  /// Why this node cannot encrypt; empty if it can.
+  package static let encryptionObstacle = Get<String>(
+    .GET, "/v1/encryption/obstacle", .peer, on: .cluster)
+  /// Fails if a member cannot encrypt.
+  package static let tryEncryptedPort = Route<PortTrialRequest, Nothing>(
+    .POST, "/v1/encryption/trial", .anyKey, on: .cluster)
   /// The claims whose data is on the node of the parameter `node`.
   package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
   /// The warnings of the drain that the change `suppose` brings to the node `node`.

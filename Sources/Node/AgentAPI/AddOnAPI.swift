@@ -42,7 +42,10 @@ package struct RangeTable: Equatable, Sendable {
 
 extension RangeTable: Codable {
   private struct Wire: Codable {
-    struct Row: Codable { var node, address: String }
+    struct Row: Codable {
+      var node, address: String
+      var encryption: NodeEncryption?
+    }
     var version: [UInt64]
     var isWhole: Bool
     var ranges: [Int: Row]
@@ -54,14 +57,29 @@ extension RangeTable: Codable {
     isWhole = wire.isWhole
     for (number, row) in wire.ranges {
       ranges[number] = NodeID(row.node).map {
-        NodeRange(node: $0, number: number, address: row.address)
+        NodeRange(node: $0, number: number, address: row.address, encryption: row.encryption)
       }
     }
   }
 
   package func encode(to encoder: any Encoder) throws {
-    let rows = ranges.mapValues { Wire.Row(node: $0.node.description, address: $0.address) }
+    let rows = ranges.mapValues {
+      Wire.Row(node: $0.node.description, address: $0.address, encryption: $0.encryption)
+    }
     try Wire(version: version, isWhole: isWhole, ranges: rows).encode(to: encoder)
+  }
+}
+
+/// Asks a server for a few datagrams to WireGuard's port, from a machine that is about to join.
+package struct PortTrialRequest: Codable, Sendable {
+  /// The secret of its invitation.
+  package var token: String
+  /// The address with which it joins.
+  package var host: String
+
+  package init(token: String, host: String) {
+    self.token = token
+    self.host = host
   }
 }
 

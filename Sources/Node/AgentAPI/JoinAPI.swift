@@ -92,6 +92,8 @@ package struct JoinAnswer: Codable, Sendable {
   package var hasNetwork: Bool?
   /// In a dry run: the cluster's setting for kube-proxy's mode; nil if it has none.
   package var proxyMode: String?
+  /// In a dry run: true if the pods' traffic is encrypted once this machine has joined.
+  package var isEncrypted: Bool?
 
   package init(
     cluster: String, incarnation: UInt64, index: UInt64, name: String, endpoints: EndpointsAnswer,

@@ -145,7 +145,8 @@ extension DoctorFacts {
       return ("The path takes only smaller ones", muster("set pod-mtu=\(size)"))
     case .machineToPods: return (elsewhere, muster("set network=tunnel"))
     case .pods:
-      let hint = "\(elsewhere). The network between the two has to pass UDP port 8473"
+      let hint =
+        "\(elsewhere). The network between the two has to pass UDP port 8473, or 8474 for WireGuard"
       return ("\(hint). \(Self.behindNAT)", "ip route show proto 77")
     case .kubelet, .agent:
       let hint = "No firewall of this machine drops that. The network has to pass it, too"

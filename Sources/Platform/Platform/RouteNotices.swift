@@ -18,8 +18,8 @@ package final class RouteNotices: Sendable {
   deinit { close(descriptor) }
 
   /// Returns whether, since the last call, a route of that protocol or to a pod was deleted, one
-  /// was added by hand, a link came up, or the link with that name changed. A link that goes down
-  /// loses its routes without a notice.
+  /// was added by hand, a link came up, or a link changed whose name begins with `link`. A link
+  /// that goes down loses its routes without a notice.
   package func take(of owner: UInt8, link: String) -> Bool {
     var message = [UInt8](repeating: 0, count: 64)
     var isRelevant = false

@@ -49,6 +49,7 @@ extension SetupEvent {
     case .rangeAssigned(let range):
       return "the pods of \(cluster.name(of: range.node)) have \(cluster.setup.words(for: range)), "
         + "behind \(escapedForDisplay(range.address))"
+        + (range.encryption.map { "; encryption: \($0.stage.rawValue)" } ?? "")
     case .failover(let event): return event.phrase(in: cluster)
     case .volume(let event): return event.phrase(in: cluster)
     case .archive(let event): return event.phrase
@@ -87,7 +88,7 @@ extension SetupEvent {
       [
         ("node", .string(range.node.description)), ("number", .number(UInt64(range.number ?? 0))),
         ("address", .string(range.address)),
-      ]
+      ] + (range.encryption?.fields ?? [])
     case .failover(let event): event.fields
     case .volume(let event): event.fields
     case .archive(let event): event.fields
@@ -116,11 +117,18 @@ extension SetupEvent {
   }
 }
 
+extension NodeEncryption {
+  fileprivate var fields: [(String, JSONValue)] {
+    [("encryption", .string(stage.rawValue)), ("key", .string(key))]
+  }
+}
+
 extension KubernetesSetup {
   static let factPatterns = [
     "settings.*", "rollout.task", "rollout.stage", "rollout.step", "nodes.*.ownFlags",
     "nodes.*.podRange", "nodes.*.downSince", "nodes.*.fenced", "addresses.*", "users.*.role",
     "users.*.expires", "volumes.*.node", "volumes.*.movingTo", "volumes.*.backup",
+    "nodes.*.encryption",
   ]
 
   fileprivate func words(for range: NodeRange) -> String {
@@ -140,6 +148,9 @@ extension KubernetesSetup {
     for range in nodeRanges.values where !range.value.address.isEmpty {
       let name = cluster.name(of: range.value.node)
       add("nodes.\(name).podRange", words(for: range.value), range.index)
+      if let encryption = range.value.encryption {
+        add("nodes.\(name).encryption", encryption.stage.rawValue, range.index)
+      }
     }
     if let rollout = openRollout {
       let task = SetupEvent.rolloutBegun(rollout.plan).phrase(in: cluster)

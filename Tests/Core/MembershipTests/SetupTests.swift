@@ -262,6 +262,49 @@ private struct SetupDice {
     #expect(refusals > 0 && reuses > 0)
   }
 
+  @Test("A node's key stays until it names another or departs, and no other node can take it")
+  func encryptionKeys() throws {
+    var harness = try kubernetes(servers: 1, workers: 1)
+    let (server, worker) = (harness.cluster.nodes[0].id, harness.cluster.nodes[1].id)
+    func claim(_ node: NodeID, _ encryption: NodeEncryption?, at address: String = "10.0.0.1/24")
+      throws
+    {
+      let range = NodeRange(node: node, number: nil, address: address, encryption: encryption)
+      try harness.submit(.setUp(.rangeAssigned(range)))
+    }
+    var keys: [String] { harness.cluster.setup.nodeRanges.values.compactMap(\.value.key) }
+    let sealed = NodeEncryption(.sealed, key: String(repeating: "A", count: 43) + "=")
+    try claim(worker, sealed)
+    try claim(worker, nil, at: "10.0.0.2/24")
+    #expect(keys == [sealed.key])
+    for key in [sealed.key, sealed.key.dropLast(2) + "B=", "remove"] {
+      #expect(throws: Refusal.self) { try claim(server, NodeEncryption(.sealed, key: key)) }
+    }
+    try claim(worker, NodeEncryption(.plain, key: sealed.key))
+    #expect(keys == [])
+    try claim(worker, sealed)
+    try harness.submit(.leave(worker))
+    #expect(keys == [])
+  }
+
+  @Test("Only a new node, or one with a new address, is sealed without a proof")
+  func sealedAtOnce() throws {
+    var harness = try kubernetes(servers: 1, workers: 1)
+    let (server, worker) = (harness.cluster.nodes[0].id, harness.cluster.nodes[1].id)
+    func stage(of node: NodeID, claiming address: String, as encryption: NodeEncryption?) throws
+      -> NodeEncryption.Stage?
+    {
+      let range = NodeRange(node: node, number: nil, address: address, encryption: encryption)
+      try harness.submit(.setUp(.rangeAssigned(range)))
+      return harness.cluster.setup.nodeRanges.values.first { $0.value.node == node }?.value.stage
+    }
+    let fresh = NodeEncryption(.sealed)
+    #expect(try stage(of: worker, claiming: "10.0.0.2/24", as: nil) == .plain)
+    #expect(try stage(of: server, claiming: "203.0.113.1/24", as: fresh) == .sealed)
+    #expect(try stage(of: worker, claiming: "10.0.0.2/24", as: fresh) == .plain)
+    #expect(try stage(of: worker, claiming: "203.0.113.2/24", as: fresh) == .sealed)
+  }
+
   @Test("A node whose address is in a range cannot join")
   func joinInRange() throws {
     var harness = try kubernetes(first: ["service-range": "127.0.0.64/26"])

@@ -99,7 +99,7 @@ struct CheckpointTests {
     setup.rollout?.position = Samples.position
     setup.rollout?.positionIndex = 9
     setup.ownFlags = [NodeID(2): .init([Setting("kubelet.v", "0a1b2c3d")], at: 4)]
-    setup.nodeRanges = [3: .init(Samples.range, at: 5)]
+    setup.nodeRanges = [3: .init(Samples.encryptedRange, at: 5)]
     setup.users = ["deploy": .init(Samples.user, at: 6)]
     setup.failover.apply(.down(NodeID(2), since: Timestamp(milliseconds: 5)), at: 6)
     setup.failover.apply(.fenced(NodeID(2), outage: 6), at: 7)

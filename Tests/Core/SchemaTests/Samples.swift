@@ -82,6 +82,7 @@ enum Samples {
       ("cluster.imported_rehearsal", .clusterImported(rehearsal)),
       ("user.added_team", .setup(.userAdded(teamUser))),
       ("rollout.begun_install", .setup(.rolloutBegun(installation))),
+      ("range.assigned_encrypted", .setup(.rangeAssigned(encryptedRange))),
       ("cluster.imported_log", .clusterImported(imported(file: nil))),
       ("leader.elected", .leaderElected(LeaderElected(node: n1))),
       ("token.issued", .tokenIssued(issued)),

@@ -9,11 +9,13 @@ from pathlib import Path
 
 import bare
 import mirror
+import networks
 import pytest
 from bucket import BUCKET, CREDENTIALS, SET, offer_restic
 from cluster import SINGLE, Cluster, objects, stock_desk
 from machines import DESK, INSTALL, LAB, TOOLS, LabError, Machine, desk, run, share, wait_until, write
 from support.checks import expect, refused, require
+from support.encryption import require_stage
 from support.reader import follow
 
 HEALTHY = "muster health --wait --timeout 280s"
@@ -208,6 +210,38 @@ def test_board_clock(cluster: Cluster) -> None:
             starts = require_counter(server, "the clock was set", starts)
             server.shell("muster kubectl delete pod -l app=counter")
             starts = require_counter(server, "its replacement", starts)
+
+
+@pytest.mark.shape(SINGLE)
+def test_board_wireguard(cluster: Cluster, install: Callable[..., str]) -> None:
+    """The kernel's WireGuard carries the pods' traffic, also after a boot with the clock of the last day."""
+    server = cluster.machines[0]
+    install("install", "--networks")
+    networks.add_wireguard(server)
+    with boards("n5") as (board,):
+        starts = join_with_counter(cluster, board)
+        cluster.type(server, "muster set network.encryption=on")
+        require_stage([server, board], "sealed")
+        expect("the device is the kernel's", board, "ip -oneline link show type wireguard", "muster1")
+        expect("the route leads into it", board, "ip route get 10.244.0.9", "muster1")
+        require_counter(server, "the switch", starts - 1)
+
+        unit = CLOCK.format(seconds=int(time.time()) - 86400)
+        board.shell("cat >/etc/systemd/system/clock.service; systemctl enable clock; sync", stdin=unit)
+        board.power_off()
+        board.boot()
+        require("its clock is behind", int(board.shell("date +%s")) < time.time() - 80000)
+        # To the server's address among the pods. Its own pods need not run yet.
+        knock = "busybox ping -c 1 -W 2 10.244.0.0"
+        wait_until("an answer through WireGuard", lambda: board.attempt(knock)[0] == 0, 300)
+        print("holds: a node with an old clock shakes hands again")
+        board.shell(f"date --set @{time.time():.3f}")
+        starts = require_counter(server, "the clock was set", starts)
+
+        cluster.type(server, "muster unset network.encryption")
+        require_stage([server, board], "plain")
+        require_counter(server, "the switch back", starts - 1)
+        refused("the device is gone", board, "ip link show muster1", "does not exist")
 
 
 @pytest.mark.shape(SINGLE)

@@ -5,6 +5,7 @@ from cluster import PAIR, TWO_WORKERS, Cluster
 from machines import Machine
 from support.checks import expect
 from support.nodes import require_contact, require_health
+from support.switch import on_switch
 from support.traffic import web_pod
 
 
@@ -59,13 +60,6 @@ def test_pod_route(cluster: Cluster) -> None:
     for damage in f"ip route delete {pod}", f"ip -4 address flush dev {device}", no_forwarding:
         worker.shell(damage)
         expect(f"the pod answers after: {damage}", server, fetch, " 200")
-
-
-def on_switch(rules: str) -> None:
-    """Has the switch drop packets by rules of nftables; by none if they are empty."""
-    chain = "add chain bridge lab ports { type filter hook forward priority 0; }"
-    script = f"add table bridge lab; {chain}; flush table bridge lab; {rules}"
-    Machine("desk").shell(f"chroot \"$LAB/debian\" nft '{script}'")
 
 
 @pytest.mark.shape(TWO_WORKERS)

@@ -3,7 +3,6 @@
 import json
 from pathlib import Path
 
-import networks
 import pytest
 from cluster import PAIR, Cluster, stock_desk
 from machines import TOOLS, Machine, write
@@ -19,8 +18,7 @@ def connect(server: Machine, worker: Machine) -> None:
     """Sets WireGuard up. Where the kernel lacks it, wg-quick takes wireguard-go."""
     keys = {}
     for machine in server, worker:
-        networks.install(machine, "wireguard")
-        machine.shell("mkdir /dev/net; mknod /dev/net/tun c 10 200; umask 077; wg genkey >/etc/wireguard/key")
+        machine.shell("umask 077; wg genkey >/etc/wireguard/key")
         keys[machine] = machine.shell("wg pubkey </etc/wireguard/key").strip()
     endpoint = f"Endpoint = {CLOUD_AND_HOME.public_address(server)}:51820\nPersistentKeepalive = 25\n"
     server.shell("ufw allow 51820/udp")

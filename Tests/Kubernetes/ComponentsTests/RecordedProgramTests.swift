@@ -46,7 +46,7 @@ struct RecordedProgramTests {
     ]
     let entries: [NetworkEntry] = [.neighbour(gateway, mac: mac), .forwarding(mac: mac, to: far)]
     try await ScriptedMachine(replaying: system).use {
-      let tunnel = try #require(try await KernelNetwork.tunnel())
+      let tunnel = try #require(try await KernelNetwork.link(named: NetworkLayout.device))
       #expect(try tunnel.mtu == 1450 && tunnel.hosts == [host("10.244.0.0")])
       #expect(try await KernelNetwork.link(with: host("192.0.2.1"))?.ifname == "eth0")
       #expect(try await KernelNetwork.routes(isIPv6: false) == routes)

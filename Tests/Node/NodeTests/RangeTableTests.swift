@@ -11,7 +11,9 @@ import Testing
     for index in 1...200 as ClosedRange<UInt64> {
       let number = Int(index * index % 41)
       let address = index % 3 == 0 ? "" : "10.0.0.\(index)/24"
-      let range = NodeRange(node: NodeID(index), number: number, address: address)
+      let range = NodeRange(
+        node: NodeID(index), number: number, address: address,
+        encryption: index % 3 == 1 ? NodeEncryption(.sealed, key: "\(index)") : nil)
       setup.nodeRanges[number] = .init(range, at: index)
       let state = Cluster(id: ClusterID(1), incarnation: 1, formed: .now, nodes: [], setup: setup)
       let sent = try JSON.encode(try #require(RangeTable(state, since: known.version)))

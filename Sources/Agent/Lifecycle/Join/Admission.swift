@@ -56,6 +56,7 @@ package struct Admission: Sendable {
       answer.warning = warning
       answer.programs = programs?.description
       answer.hasNetwork = rules.cluster.setup.has(.network) ? true : nil
+      answer.isEncrypted = rules.isEncrypted ? true : nil
       answer.proxyMode = rules.cluster.setup["\(Component.proxy.rawValue).proxy-mode"]
       return answer
     case .admit:

@@ -30,6 +30,11 @@ enum AdmissionMessages {
         + "another --pod-range and --service-range", code: .range, .refused)
   }
 
+  static func cannotEncrypt(_ why: String) -> APIError {
+    APIError(
+      "cannot join, since the pods' traffic has to be encrypted: \(why)", code: .version, .refused)
+  }
+
   /// After this error, the joining machine asks again by itself.
   static func unchecked(_ silentServers: [String]) -> APIError {
     APIError(silentServers.joined(separator: "; "), code: .unchecked, .timedOut)

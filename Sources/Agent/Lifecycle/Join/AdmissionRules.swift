@@ -49,6 +49,7 @@ struct AdmissionRules {
     try requireReadableLog()
     try requireFittingKubernetes()
     try requireSeparateNetworks()
+    try requireEncryptingReleases()
     if request?.dryRun == true { return .answerDryRun(offering: offeredPrograms) }
     return offeredPrograms == nil ? .admit : .demandPrograms
   }
@@ -59,6 +60,11 @@ struct AdmissionRules {
   /// The programs of Kubernetes that the candidate would take, and has not taken yet.
   var offeredPrograms: ProgramSet? {
     request?.takesPrograms == true && !isMember ? cluster.setup.programs : nil
+  }
+
+  /// Whether the candidate's pods will need WireGuard.
+  var isEncrypted: Bool {
+    !isMember && !record.isArbiter && cluster.setup.encrypts(with: record.endpoints.cluster.host)
   }
 
   // MARK: The rules
@@ -108,6 +114,16 @@ struct AdmissionRules {
     guard !isMember, !candidate.isFollowing else { return }
     guard let overlap = cluster.setup.ranges?.overlap(with: candidate.networks) else { return }
     throw AdmissionMessages.networksOverlap(overlap)
+  }
+
+  /// Refuses a candidate whose pods would be cut off, because some node has no WireGuard yet.
+  private func requireEncryptingReleases() throws {
+    let row = SettingTable.rows.encryption.definition
+    guard request != nil, isEncrypted, let since = row.since else { return }
+    let own = "\(row.name) needs muster \(since) or later on \(record.name). Upgrade it first"
+    if let why = record.reported.precedes(since) ? own : row.obstacle(in: cluster) {
+      throw AdmissionMessages.cannotEncrypt(why)
+    }
   }
 
   // MARK: After the servers have tried to reach the candidate

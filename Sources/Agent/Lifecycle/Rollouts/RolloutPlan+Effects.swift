@@ -3,7 +3,10 @@ import Membership
 extension RolloutPlan {
   /// Whether the kubelets have turns only for settings that the agents follow, without a restart.
   var concernsOnlyNetwork: Bool {
-    let keys = [AddOn.networkPolicy.rawValue, SettingKey.probes, SettingKey.podMTU]
+    let keys = [
+      AddOn.networkPolicy.rawValue, SettingKey.probes, SettingKey.podMTU,
+      SettingTable.rows.encryption.name, SettingTable.rows.keyGeneration.name,
+    ]
     return task == .set && changes.allSatisfy { keys.contains($0.key) }
   }
 

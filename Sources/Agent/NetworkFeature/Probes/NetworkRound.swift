@@ -6,6 +6,14 @@ import PodNetwork
 import Probes
 import Projections
 
+extension ProbedNetwork.Peer {
+  /// The way of the probes, in words.
+  var way: String {
+    if isEncrypted { return "through WireGuard at UDP port \(WireGuardDevice.port)" }
+    return isDirect ? "over the direct route" : "through the tunnel"
+  }
+}
+
 /// The attempts of one round in one family of the pods' network, all at once.
 struct NetworkRound: Sendable {
   let name: String
@@ -59,20 +67,23 @@ struct NetworkRound: Sendable {
 
   private func outcome(with id: NodeID) async -> ProbeOutcome {
     guard let peer = network.peers[id] else { return .skipped }
-    guard let (step, reason) = await firstFailure(at: peer.address) else { return .passed }
+    guard let (step, reason) = await firstFailure(with: peer) else { return .passed }
     let node = ProbingNode(id: id, isIPv6: network.isIPv6)
     guard let other = await nameIfExpected(node) else { return .skipped }
     let probe = FailedProbe(step, from: name, to: other, source: "\(network.pods)")
-    let way = peer.isDirect ? "over the direct route" : "through the tunnel"
-    return .failed(probe.alert("\(reason) \(way)\(family)", about: id))
+    let trial = peer.isOnTrial ? ". That way is on trial, and pods do not use it yet" : ""
+    return .failed(probe.alert("\(reason) \(peer.way)\(family)\(trial)", about: id))
   }
 
-  private func firstFailure(at address: Host) async -> (ProbeStep, String)? {
+  /// Returns the first step that fails on the way to a peer, and why; nil if all pass.
+  func firstFailure(with peer: ProbedNetwork.Peer) async -> (ProbeStep, String)? {
+    let address = peer.address
     var step = ProbeStep.pods
     do throws(Failure) {
       try await pod.knock(at: address, port: ProbeNamespaces.podPort)
       step = .machineToPods
-      try await machine.knock(at: address, port: ProbeNamespaces.podPort)
+      // The answer to the machine would take the pods' way, and not the one that is on trial.
+      if !peer.isOnTrial { try await machine.knock(at: address, port: ProbeNamespaces.podPort) }
     } catch {
       return (step, "\(error)")
     }

@@ -10,11 +10,14 @@ package struct NodeRange: Hashable, Sendable {
   package var number: Int?
   /// With the prefix of its link, like `10.0.0.2/24`. Empty once the node has departed.
   package var address: String
+  /// Nil if its pods' traffic is plain. In a request, nil keeps what the log has.
+  package var encryption: NodeEncryption?
 
-  package init(node: NodeID, number: Int?, address: String) {
+  package init(node: NodeID, number: Int?, address: String, encryption: NodeEncryption? = nil) {
     self.node = node
     self.number = number
     self.address = address
+    self.encryption = encryption
   }
 
   package var host: Host? { AddressRange.host(in: address) }
@@ -94,7 +97,9 @@ extension KubernetesSetup {
       numbers[request.node] ?? freed.last { cluster.name(of: $1.value.node) == name }?.key
     number = number ?? requested ?? (0..<ranges.count).first { nodeRanges[$0] == nil }
     guard let number = number ?? freed.first?.key else { throw .setupRefused(usedUp(ranges)) }
-    return NodeRange(node: request.node, number: number, address: request.address)
+    return NodeRange(
+      node: request.node, number: number, address: request.address,
+      encryption: try encryption(after: request))
   }
 
   private func usedUp(_ ranges: PodRanges) -> String {

@@ -12,6 +12,15 @@ package struct SettingTable: Sendable {
     restarts: [.controllers, .kubelet],
     help: "whether muster connects the pods; with tunnel, no route is direct",
     page: "Tasks/AddOns.md")
+  package let encryption = SettingRow(
+    "network.encryption", .encryptionMode, default: "auto", restarts: [.kubelet], since: "0.8.0",
+    help: "whether WireGuard carries the pods' traffic; with auto, if a node has a public address",
+    page: "Tasks/Encryption.md")
+  package let keyGeneration = SettingRow(
+    "network.key-generation", .word("a number", with: "") { $0.allSatisfy(\.isNumber) },
+    restarts: [.kubelet], since: "0.8.0",
+    help: "a number whose change gives each node a new key for WireGuard",
+    page: "Tasks/Encryption.md")
   package let podMTU = SettingRow(
     "pod-mtu", .packetSize, restarts: [.kubelet],
     help: "the largest packet of a pod, in place of what each node finds", page: "Tasks/AddOns.md")

@@ -60,6 +60,15 @@ extension SettingType<Bool> {
   }
 }
 
+extension SettingType<EncryptionMode> {
+  /// No value means off, as in a cluster that has not got the default yet.
+  static var encryptionMode: Self {
+    Self(syntax: SettingType<Bool>.onOff(or: EncryptionMode.auto.rawValue).syntax) {
+      $0.flatMap(EncryptionMode.init) ?? .off
+    }
+  }
+}
+
 extension SettingType<String?> {
   /// Any printable text, except what nodes would take for the digest of a file.
   package static var text: Self {

@@ -1830,11 +1830,38 @@ nonisolated struct WireRangeAssigned: Sendable {
   /// The node's address with the prefix of its link, like 10.0.0.2/24.
   var address: String = String()
 
+  /// Missing if the traffic of its pods is plain. Event schema 7.
+  var encryption: WireNodeEncryption {
+    get {_encryption ?? WireNodeEncryption()}
+    set {_encryption = newValue}
+  }
+  /// Returns true if `encryption` has been explicitly set.
+  var hasEncryption: Bool {self._encryption != nil}
+  /// Clears the value of `encryption`. Subsequent reads from it will return its default value.
+  mutating func clearEncryption() {self._encryption = nil}
+
   var unknownFields = SwiftProtobuf.UnknownStorage()
 
   init() {}
 
   fileprivate var _number: UInt32? = nil
+  fileprivate var _encryption: WireNodeEncryption? = nil
+}
+
+nonisolated struct WireNodeEncryption: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// testing, sending, sealed, opening or opened. In a request also plain.
+  var stage: String = String()
+
+  /// The node's public key for WireGuard, in base64; empty until it has one.
+  var key: String = String()
+
+  var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  init() {}
 }
 
 nonisolated struct WireUserRevoked: Sendable {
@@ -5239,7 +5266,7 @@ nonisolated extension WireUserAdded: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension WireRangeAssigned: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   static let protoMessageName: String = _protobuf_package + ".RangeAssigned"
-  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}number\0\u{1}address\0")
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0\u{1}number\0\u{1}address\0\u{1}encryption\0")
 
   mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -5250,6 +5277,7 @@ nonisolated extension WireRangeAssigned: SwiftProtobuf.Message, SwiftProtobuf._M
       case 1: try { try decoder.decodeSingularFixed64Field(value: &self.node) }()
       case 2: try { try decoder.decodeSingularUInt32Field(value: &self._number) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.address) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._encryption) }()
       default: break
       }
     }
@@ -5269,6 +5297,9 @@ nonisolated extension WireRangeAssigned: SwiftProtobuf.Message, SwiftProtobuf._M
     if !self.address.isEmpty {
       try visitor.visitSingularStringField(value: self.address, fieldNumber: 3)
     }
+    try { if let v = self._encryption {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -5276,6 +5307,42 @@ nonisolated extension WireRangeAssigned: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.node != rhs.node {return false}
     if lhs._number != rhs._number {return false}
     if lhs.address != rhs.address {return false}
+    if lhs._encryption != rhs._encryption {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension WireNodeEncryption: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  static let protoMessageName: String = _protobuf_package + ".NodeEncryption"
+  static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}stage\0\u{1}key\0")
+
+  mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.stage) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.key) }()
+      default: break
+      }
+    }
+  }
+
+  func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.stage.isEmpty {
+      try visitor.visitSingularStringField(value: self.stage, fieldNumber: 1)
+    }
+    if !self.key.isEmpty {
+      try visitor.visitSingularStringField(value: self.key, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  static func ==(lhs: WireNodeEncryption, rhs: WireNodeEncryption) -> Bool {
+    if lhs.stage != rhs.stage {return false}
+    if lhs.key != rhs.key {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

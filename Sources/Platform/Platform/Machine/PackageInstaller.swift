@@ -10,6 +10,7 @@ package enum PackageInstaller: String, CaseIterable, Sendable {
     case iproute = "iproute2"
     case networkPlugins = "containernetworking-plugins"
     case ssh = "openssh-client"
+    case wireGuard = "wireguard-tools"
     case xz = "xz-utils"
   }
 

@@ -1,12 +1,12 @@
 import Basics
 import Foundation
-import Membership
 import NodeKit
 import Platform
 import Projections
 import Testing
 import Volumes
 
+@testable import Membership
 @testable import NodeServices
 @testable import StorageFeature
 
@@ -41,9 +41,20 @@ struct KeeperLawTests {
     return Storage(node).keepers(for: .components(node.components))
   }
 
+  /// The node joins a cluster that encrypts.
+  private static let encryption = KeeperLaws(description: "encryption", rounds: 6) { node in
+    try node.addWork(for: "PodNetworkFeature")
+    node.components.set(FakeComponents.network.merging(["network.encryption": "on"]) { $1 })
+    let peer = NodeEncryption(.sealed, key: String(repeating: "A", count: 43) + "=")
+    node.setup.withLock { $0.nodeRanges[1]?.value.encryption = peer }
+    let conditions: Set<ConditionID> = [.podNetwork, "pod-ranges", "pod-encryption", "handshakes"]
+    return node.makeFeatures().flatMap { $0.keepers(for: .components(node.components)) }
+      .filter { conditions.contains($0.condition) }
+  }
+
   static func all() async throws -> [KeeperLaws] {
     let names = try await FakeNode.with { $0.makeFeatures().map { "\(type(of: $0))" } }
-    return names.flatMap(laws) + [fullDisk] + KeeperLaws.ofLife
+    return names.flatMap(laws) + [fullDisk, encryption] + KeeperLaws.ofLife
   }
 
   @Test(

@@ -17,6 +17,8 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
   private static let dispensable = [
     // The trial of the device. The real one follows, and fails in the same way if it has to.
     "PodNetworkFeature: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
+    "encryption: ip link set muster0 up",
+    "encryption: unshare --net ip link add muster1 type wireguard",
     // A lost node is expected to be silent.
     "watches: \(API.membershipState.path)",
     // If no API server answers a node, its Node turns NotReady, which fails `health`.

@@ -94,7 +94,12 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
     }
     guard case .rangeAssigned(var range) = event else { return }
     range.number = 0
-    setup.withLock { $0.nodeRanges[0] = .init(range, at: 9) }
+    setup.withLock { setup in
+      let old = setup.nodeRanges[0]
+      range.encryption = range.encryption ?? old?.value.encryption
+      guard range != old?.value else { return }
+      setup.nodeRanges[0] = .init(range, at: range.encryption == nil ? 9 : (old?.index ?? 8) + 1)
+    }
   }
 
   func refreshSettings() throws -> NodeSettings {

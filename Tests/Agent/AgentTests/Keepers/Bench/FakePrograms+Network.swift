@@ -1,3 +1,4 @@
+import Basics
 import Foundation
 import Membership
 import Platform
@@ -13,8 +14,8 @@ extension FakePrograms {
     }
     var rows: [String] = []
     if command.contains("address show dev") {
-      let address = self["address muster0"] ?? ""
-      rows = [#"{\#(self["device muster0"] ?? "") "addr_info": [\#(address)]}"#]
+      let address = self["address \(words.last ?? "")"] ?? ""
+      rows = [#"{\#(self["device \(words.last ?? "")"] ?? "") "addr_info": [\#(address)]}"#]
     } else if command.hasSuffix("proto 77") {
       rows = facts("route").map(\.value).filter { !$0.contains("veth") }
     } else if words.contains("root") {
@@ -52,6 +53,27 @@ extension FakePrograms {
         ("gateway", value("via")), ("dev", value("dev")), ("lladdr", value("lladdr")),
       ].filter { !$1.isEmpty }.map { #""\#($0)": "\#($1)""# }
       self["\(kind) \(subject)"] = "{\(fields.joined(separator: ", "))}"
+    }
+  }
+
+  /// It makes one key, and has one peer, with which it has always just shaken hands.
+  func wg() throws -> String {
+    let (secret, key) = (String(repeating: "s", count: 43), String(repeating: "k", count: 43))
+    func value(_ name: String) -> String? { words.drop { $0 != name }.dropFirst().first }
+    switch words[1] {
+    case "genkey": return secret + "=\n"
+    case "pubkey": return key + "=\n"
+    case "set":
+      if let port = value("listen-port") { self["port muster1"] = port }
+      if input.hasPrefix(secret) { self["key muster1"] = key + "=" }
+      if let peer = value("peer"), let endpoint = value("endpoint") {
+        self["peer muster1"] = "\(peer)\t(none)\t\(endpoint)\t\(value("allowed-ips") ?? "")"
+      }
+      return ""
+    default:
+      let now = (machine.clock.now - .zero).wholeSeconds + 1
+      return "(hidden)\t\(self["key muster1"] ?? "(none)")\t\(self["port muster1"] ?? "0")\toff\n"
+        + (self["peer muster1"].map { "\($0)\t\(now)\t0\t0\t25\n" } ?? "")
     }
   }
 

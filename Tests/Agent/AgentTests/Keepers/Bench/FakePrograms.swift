@@ -21,7 +21,9 @@ struct FakePrograms {
   var onlyReads: Bool {
     if name == "curl" { return !input.contains("data-raw") }
     return name == "du"
-      || words.contains { ["show", "list", "-S", "--terse", "--help"].contains($0) }
+      || words.contains {
+        ["genkey", "pubkey", "show", "list", "-S", "--terse", "--help"].contains($0)
+      }
   }
 
   subscript(fact: String) -> String? {
@@ -60,6 +62,7 @@ struct FakePrograms {
       if let answer = self["receiver answers"] { return answer }
       if !onlyReads { self["message"] = "delivered" }
       return "HTTP/1.1 200 OK\r\n\r\n"
+    case "wg": return try wg()
     case "ctr": return ctr()
     case "tar": return try tar()
     case "du": return operands.map { "3000000\t\($0)\n" }.joined()
