@@ -19,10 +19,13 @@ package struct PodFirewall: Equatable, Sendable {
   func rules(for layout: NetworkLayout) -> [String] {
     func family(isIPv6: Bool) -> String { isIPv6 ? "ip6" : "ip" }
     let pods = layout.ranges.whole
+    // It belongs to no connection, and may come from any address of a pod or a probe.
+    let discovery =
+      #"iifname "veth*" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"#
     return [
       "ct state established,related accept", #"iifname "lo" accept"#,
       "\(family(isIPv6: layout.host.isIPv6)) saddr @members accept",
-    ]
+    ] + (pods.contains(where: \.isIPv6) ? [discovery] : [])
       + (pods + allowed).map { "\(family(isIPv6: $0.isIPv6)) saddr \($0) accept" }
       + (pods + services).map { "\(family(isIPv6: $0.isIPv6)) daddr \($0) counter drop" }
   }
