@@ -127,9 +127,10 @@ struct IncidentNotifier: Keeper {
   private mutating func send(_ due: OwnerMessage.News, in cluster: Cluster) async {
     guard backoff.allowsAttempt(at: now) else { return }
     // The record of another server may not be applied yet. In doubt, the message comes twice.
-    if lacksQuorumSince == nil, await log.confirm(within: ServerConcerns.interval),
-      await log.cluster().setup.deliveries[channel.kind] != cluster.setup.deliveries[channel.kind]
-    {
+    if lacksQuorumSince == nil, await log.confirm(within: ServerConcerns.interval) {
+      let record = await log.cluster().setup.deliveries[channel.kind]
+      guard record == cluster.setup.deliveries[channel.kind] else { return }
+    } else if due.needsCurrentLog {
       return
     }
     var news = due

@@ -38,6 +38,8 @@ package struct IncidentNews: Equatable, Sendable {
     isNotable =
       duration >= MessageQueue.delay && !incident.isPlanned(at: now)
       && incident.condition != Trouble.siteDeleted
+      // A step back can hide a sleep of any length.
+      || incident.condition == Trouble.clockSetBack
     troubles = incident.troubles.mapValues { $0.isNote ? Concern.noQuorum : $0.key }
     row = incident.document(at: now)
   }

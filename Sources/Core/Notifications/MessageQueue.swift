@@ -29,6 +29,7 @@ package struct MessageQueue: Sendable {
   private var inherited: Set<UInt64> = []
   private var lastMessage: Instant?
 
+  private var hasLooked = false
   private var concerns: [Concern] = []
   private var incidents: [IncidentNews] = []
   /// Since when this node has seen each concern, and the end of each incident. Unlike the times in
@@ -59,8 +60,10 @@ package struct MessageQueue: Sendable {
     _ current: [Concern], _ rows: [IncidentNews], record: DeliveryRecord? = nil, at now: Instant
   ) {
     concerns = current
-    // An end that is old when it is first seen was no news to the release that ran then.
-    let old = rows.filter { $0.age >= TroubleState.window && seenEnds[$0.id] == nil }
+    // An end that is old at the first look was no news to the release that ran then. Later, only a
+    // jump of the clock makes an end look old.
+    let old = hasLooked ? [] : rows.filter { $0.age >= TroubleState.window }
+    hasLooked = true
     through = max(through, record?.through ?? 0, old.compactMap(\.endIndex).max() ?? 0)
     incidents = rows.filter { $0.endIndex ?? .max > through }
     if let record { adopt(record, at: now) }

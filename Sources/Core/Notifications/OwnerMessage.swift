@@ -39,6 +39,10 @@ package struct OwnerMessage: Equatable, Sendable {
       self.open = open
     }
 
+    /// Whether a server must not send it while its copy of the log may be behind. An alarm may come
+    /// twice, but an old all-clear would take back a newer alarm.
+    package var needsCurrentLog: Bool { state == .ended }
+
     /// The incidents that have ended.
     var over: [IncidentNews] { incidents.filter { $0.endIndex != nil } }
 

@@ -20,6 +20,8 @@ package struct LaterEvidence: Sendable {
     fileprivate var lastEvent: Timestamp
     /// Whether a note follows its end.
     fileprivate var hasNote = false
+    /// Whether it is the leader's note about the whole cluster, which no other note narrows.
+    fileprivate var isNote = false
 
     package init(from: Timestamp, to: Timestamp, index: UInt64? = nil, isOutage: Bool = false) {
       self.from = from
@@ -80,7 +82,9 @@ package struct LaterEvidence: Sendable {
         if note.key.condition == Trouble.clockSetBack { gaps[position].isOutage = false }
       }
       let isOutage = note.key.condition == Trouble.noLeader
-      gaps.append(Gap(from: note.since, to: end, index: recorded.index, isOutage: isOutage))
+      var gap = Gap(from: note.since, to: end, index: recorded.index, isOutage: isOutage)
+      gap.isNote = true
+      gaps.append(gap)
     case .trouble(.ended(let note, let end)) where note.isNote: add(note, until: end)
     default: break
     }
@@ -91,7 +95,7 @@ package struct LaterEvidence: Sendable {
   private mutating func add(_ note: Trouble, until end: Timestamp) {
     for position in gaps.indices.suffix(Self.reach) {
       let gap = gaps[position]
-      guard note.since < gap.to, gap.to <= end else { continue }
+      guard !gap.isNote, note.since < gap.to, gap.to <= end else { continue }
       gaps[position].hasNote = true
       guard note.key.condition != Trouble.crashed, note.since >= gap.lastEvent - Self.blindTime
       else { continue }

@@ -15,13 +15,21 @@ struct TroubleRecorder: Sendable {
   var signOfLife: LeaderContact?
   /// When this start last had that contact.
   var contactInstant: Instant?
-  /// The time of the last check.
-  var lastCheck: ClockReading?
+  /// When it last looked at the clocks, by the cluster's time and by its own.
+  var lastLook: (time: ClockReading, ownWall: Timestamp)?
+  /// The last time that this node stood still.
+  var standstill: (length: Duration, end: ClockReading)?
+  /// When its own clock last jumped ahead.
+  var lastOwnJump: Instant?
+  /// The last long time without a leader.
+  var outage: ClosedRange<Timestamp>?
   var hasKnownLeader = false
   /// When a leader last asked this node to take over.
   var handoverRequest: Instant?
   /// When this replica was created.
   let start: Timestamp
+  /// The cluster's time at that moment; nil at the node's first start.
+  let restart: Timestamp?
   var nextCheck = Instant.zero
   /// The conditions that the host reports as failing.
   var reported: [Trouble] = []
@@ -29,15 +37,16 @@ struct TroubleRecorder: Sendable {
   var leading: (term: Term, ledger: TroubleLedger)?
   /// Where the trouble of a server begins that the next term finds unfit at once.
   var unfitSince: Timestamp?
-  /// The notes that the log does not have yet, by their condition.
-  var notes: [String: PendingNote] = [:]
+  /// The notes that the log does not have yet.
+  var notes: [Trouble.Key: PendingNote] = [:]
 
   /// Why the datastore refuses writes, as the host reports it.
   var refusal: Trouble? { reported.first { $0.key == .refusal } }
 
-  init(contact: LeaderContact?, at start: Timestamp) {
+  init(contact: LeaderContact?, at start: Timestamp, after lastEvent: Timestamp) {
     self.contact = contact
     self.start = start
+    restart = contact == nil ? nil : max(start, lastEvent)
   }
 }
 
@@ -61,16 +70,18 @@ extension Replica {
   /// Follows the contact to the leader, and requests the events that are due.
   mutating func recordTrouble() {
     if raft.leader != nil { troubleRecorder.hasKnownLeader = true }
+    noteSkippedTime()
     guard now.monotonic >= troubleRecorder.nextCheck else { return }
     var observation = isLeader ? leaderObservation() : self.observation
     observation.refusesWrites = troubleRecorder.refusal != nil
     let verdict = Verdict(cluster, observation)
-    noteSkippedTime()
-    let isRecorded = followContact(observation, verdict)
+    // The contact stays as it was, so that the next election leaves the skipped time in doubt.
+    let isRecorded = hasSkippedTime || followContact(observation, verdict)
     // A node that has just joined or started may be asked to lead at any time.
     let interval: Duration = isRecorded ? .seconds(1) : RoleReconciler.interval
     troubleRecorder.nextCheck = now.monotonic.nextMultiple(of: interval)
-    sendNotes()
+    // A note has only so many attempts.
+    if !diskFull, verdict.quorumHeld || !isLeader { sendNotes() }
     guard let state = tail, state.recordsTrouble else { return troubleRecorder.leading = nil }
     requestEvents(observation, verdict, state)
   }
@@ -104,9 +115,10 @@ extension Replica {
     let lastContact = troubleRecorder.contact?.recordedUntil
     let elected = LeaderElected(node: options.node, cause: electionCause, lastContact: lastContact)
     raft.payload = Self.payload(of: elected, actor: options.name)
-    troubleRecorder.unfitSince = lastContact.map {
-      max($0, cluster.lastTime - LaterEvidence.blindTime)
-    }
+    var unseen = cluster.lastTime - LaterEvidence.blindTime
+    // A leader that has led for a moment after an outage has seen nothing of it.
+    if let outage = troubleRecorder.outage, outage.contains(unseen) { unseen = outage.lowerBound }
+    troubleRecorder.unfitSince = lastContact.map { max($0, unseen) }
   }
 
   /// Returns the function with which the Raft core creates the first entry of a term.
@@ -150,7 +162,7 @@ extension Replica {
     let known = troubleRecorder.leading.flatMap { $0.term == raft.term ? $0.ledger : nil }
     var ledger = known ?? TroubleLedger(at: now.monotonic)
     let isNewTerm = known == nil && now.monotonic.elapsed(since: leaderSince) < Trouble.delay
-    let since = isNewTerm ? troubleRecorder.unfitSince ?? now.wall : now.wall
+    let since = (isNewTerm ? troubleRecorder.unfitSince : blindSince) ?? now.wall
     let nodes = unfitServers(observation, since: since) + silentWorkers
     var failing = nodes + troubleRecorder.reported
     if !verdict.takesWrites, verdict.unobserved.isEmpty {

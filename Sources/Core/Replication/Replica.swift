@@ -106,7 +106,8 @@ package struct Replica: Sendable {
     // Late answers to an earlier start's requests must match none of these numbers.
     requests.nextForward = options.raft.seed
     let node = options.node
-    troubleRecorder = TroubleRecorder(contact: options.lastContact, at: clock.wall)
+    troubleRecorder = TroubleRecorder(
+      contact: options.lastContact, at: clock.wall, after: cluster.lastTime)
     raft = Machine(
       options: options.raft, configuration: cluster.configuration, hardState: hardState,
       applied: cluster.lastIndex, log: log,
@@ -148,6 +149,10 @@ package struct Replica: Sendable {
     // A follower's report usually leaves with its answer to a heartbeat.
     let reportDue = nextReport + (isLeader ? .zero : options.heartbeatInterval * 2)
     if raft.leader != nil { due = min(due, amnesiaCheck.nextCheck, reportDue) }
+    // A standby without a leader has no other timer, and would seem to have stood still.
+    if let look = troubleRecorder.lastLook?.time.monotonic {
+      due = min(due, look + Trouble.delay / 2)
+    }
     return due
   }
 

@@ -192,7 +192,7 @@ extension World {
         + "← \(inputs.map(Self.describe).joined(separator: ", "))"
     }
     try perform(effects, of: node)
-    if running.replica.isLeader { liveObservations.sample(running.replica, at: now) }
+    if running.replica.isLeader, checksPast { liveObservations.sample(running.replica, at: now) }
     try invariants.check(node, statistics: &statistics, in: self)
     if let violation = node.abstainerViolation { throw violation }
     try checkDeadlines(of: node, at: clock.monotonic.nanoseconds)

@@ -30,6 +30,12 @@ extension World {
     do throws(Violation) { try crash(node) } catch { violation = error }
   }
 
+  /// Ends a node's process, whose next start then finds that the machine has booted.
+  package func cutPower(of node: SimulatedNode) {
+    kill(node)
+    node.storedContact?.hasRebooted = true
+  }
+
   /// Loses a machine for good; the cluster may settle without it.
   package func lose(_ node: SimulatedNode) {
     workload.lostNodes.append(node.id)

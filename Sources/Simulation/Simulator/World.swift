@@ -35,6 +35,8 @@ package final class World {
   var network = SimulatedNetwork()
   var invariants = Invariants()
   var liveObservations = LiveObservations()
+  /// Whether `liveObservations` are collected for `checkPast`. They grow with each second.
+  var checksPast = true
   package var workload: Workload
   /// The nodes' datastores; nil in a world without objects.
   var objects: DatastoreWorld?

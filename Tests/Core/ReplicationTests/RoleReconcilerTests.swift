@@ -17,7 +17,8 @@ import Testing
     bench.settle()
     #expect(bench.replicas[0].cluster.recentCommands.forgottenUntil != nil)
     let record = TestBench.record(2)
-    bench.ask(0, .join(.init(node: record, secret: bench.secret)))
+    let id = CommandID(at: bench.replicas[0].time, random: (1, 1))
+    bench.ask(0, .join(.init(node: record, secret: bench.secret)), id: id)
     bench.settle()
     for _ in 0..<8 { bench.advance(.milliseconds(200)) }
     #expect(bench.replicas[0].cluster.node(record.id)?.datastoreRole != nil)

@@ -23,6 +23,51 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
   }
 
+  @Test(
+    "Maintenance does not excuse that all servers stand still",
+    arguments: [LongFault.Kind.pause, .sleep])
+  func standstillBesideMaintenance(kind: LongFault.Kind) {
+    let faults = [
+      LongFault(.maintenance, at: 1, during: 20..<170), LongFault(kind, during: 25..<160),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
+  @Test("Nor does planned work that has cost the quorum already")
+  func standstillInPlannedOutage() {
+    let faults = [
+      LongFault(.maintenance, at: 0, during: 20..<100), LongFault(.reboot, at: 2, during: 60..<230),
+      LongFault(.pause, during: 70..<200),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
+  @Test(
+    "Skipped time and wrong clocks hide no other fault",
+    arguments: [
+      // A server with an old log has an all-clear that is out of date.
+      FaultPlan(
+        servers: 5,
+        [
+          LongFault(.wrongClock(-3000), during: 34..<88),
+          LongFault(.fullDisk, at: 1, during: 150..<300),
+        ]),
+      FaultPlan(
+        servers: 3,
+        [LongFault(.pause, during: 20..<160), LongFault(.wrongClock(-1600), during: 90..<200)]),
+      FaultPlan(
+        servers: 3,
+        [LongFault(.pause, during: 20..<160), LongFault(.wrongClock(1600), during: 90..<200)]),
+      FaultPlan(
+        servers: 1,
+        [LongFault(.sleep, during: 90..<250), LongFault(.wrongClock(4700), during: 10..<200)]),
+      FaultPlan(
+        servers: 1, [LongFault(.sleep, during: 20..<160), LongFault(.fullDisk, during: 100..<230)]),
+    ])
+  func hiddenFaults(plan: FaultPlan) {
+    #expect(OwnerTrial(seed: 1, plan: plan).world.violation == nil)
+  }
+
   @Test("A server that is back from its reboot in time gives no message")
   func reboot() {
     let plan = FaultPlan(servers: 3, [LongFault(.reboot, at: 0, during: 20..<80)])

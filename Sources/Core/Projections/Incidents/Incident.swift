@@ -45,10 +45,23 @@ package struct Incident: Hashable, Sendable, Identifiable {
 
   /// The signs that explain the others; never empty.
   var causes: [Sign] {
+    if let standstill { return [standstill] }
     let first = signs.min { $0.kind < $1.kind } ?? signs[0]
     return signs.filter {
       $0.kind == .alert
         ? first.kind == .alert && $0.condition == first.condition : $0.kind == first.kind
+    }
+  }
+
+  /// The note that servers stood still or slept, if it coincides only with planned absences. These
+  /// explain a jump of the clock only after a shutdown, which a clock without a battery misses.
+  private var standstill: Sign? {
+    let machines = signs.filter { $0.kind == .machine }
+    guard !machines.isEmpty, machines.allSatisfy(\.isPlanned) else { return nil }
+    let wasShutDown = machines.contains { $0.condition == Trouble.stopped }
+    return signs.first {
+      $0.trouble.isNote && $0.trouble.node == nil
+        && ($0.condition == Trouble.noLeader || !wasShutDown)
     }
   }
 

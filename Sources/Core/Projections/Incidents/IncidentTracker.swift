@@ -154,7 +154,9 @@ package struct IncidentTracker: Sendable {
     case .trouble(.began(let trouble)) where cluster.troubles[trouble.key]?.index == recorded.index:
       return trouble.key.condition == Trouble.away ? [] : [Sign(trouble, in: recorded)]
     case .trouble(.ended(let trouble, let end)) where trouble.isNote:
-      return trouble.key.condition == Trouble.clockSetBack ? [] : [note(trouble, until: end)]
+      // The times of a step back span no outage.
+      let isSetBack = trouble.key.condition == Trouble.clockSetBack
+      return [note(trouble, until: isSetBack ? trouble.since : end)]
     case .clusterRecovered(let recovered):
       let outage = Trouble(
         Trouble.Key(Trouble.noLeader, of: Trouble.wholeCluster), cause: "the quorum was lost",

@@ -48,7 +48,9 @@ struct Sign: Hashable, Sendable {
   }
 
   /// Whether it tells afterwards of a time in which nothing could be recorded.
-  var isNote: Bool { trouble.isNote || type == .clusterRecovered }
+  var isNote: Bool {
+    trouble.isNote && condition != Trouble.clockSetBack || type == .clusterRecovered
+  }
 
   /// Whether `since` is only the last time at which all is known to have been well.
   var hasUnknownBeginning: Bool {

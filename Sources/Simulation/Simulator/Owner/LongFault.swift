@@ -92,18 +92,6 @@ package struct FaultPlan: Sendable {
     }
   }
 
-  /// Returns whether the clocks of all servers show a second of the trial once more, later. Then
-  /// `status --at` answers for the later time.
-  func repeats(_ moment: UInt64) -> Bool {
-    faults.contains { fault in
-      guard case .wrongClock(let step) = fault.kind, step < 0, fault.server == nil else {
-        return false
-      }
-      // muster sees the step at its next look.
-      return (fault.time.lowerBound...fault.time.upperBound + 1).contains(moment + step.magnitude)
-    }
-  }
-
   private static func drawTime(_ dice: inout SplitMix64) -> Range<UInt64> {
     let begin = dice.between(10, 150)
     return begin..<begin

@@ -25,7 +25,7 @@ extension OwnerTrial {
       setClock(of: node)
       setDisk(of: node)
       if has(.powerCut, node) || has(.maintenance, node) || has(.reboot, node) {
-        world.kill(node)
+        world.cutPower(of: node)
       } else if !isPaused(node) {
         world.restart(node)
       }

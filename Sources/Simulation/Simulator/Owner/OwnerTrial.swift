@@ -15,6 +15,8 @@ package final class OwnerTrial {
   private static let clearingLimit: UInt64 = 900
   /// A needless alarm about a mended fault would come within these seconds.
   private static let leastClearing: UInt64 = 60
+  /// The seconds between two compactions by an API server.
+  private static let compactionInterval: UInt64 = 300
 
   /// Has the violation, if there is one.
   package let world: World
@@ -73,6 +75,7 @@ package final class OwnerTrial {
     }
     world.heal()
     world.isNetworkCalm = true
+    world.checksPast = false
     world.objects?.keptEntries = 200
     world.nodes[0].clock.offset = 0
     let token = world.drawToken(uses: 0)
@@ -108,6 +111,7 @@ package final class OwnerTrial {
       runAgents(after: start)
       guard (time * second).isMultiple(of: OutsideObserver.writeInterval) else { continue }
       write()
+      if time.isMultiple(of: Self.compactionInterval) { compact() }
       judge()
       guard time >= mended + Self.leastClearing else { continue }
       guard let awaited = observer.awaited(at: world.now) else { return }
@@ -188,6 +192,14 @@ package final class OwnerTrial {
     }
   }
 
+  /// Drops the old revisions, as an API server does. Otherwise each day is slower than the last.
+  private func compact() {
+    guard let objects = world.objects, let leader = world.leader else { return }
+    var request = ProtobufWriter()
+    request.add(1, objects.history.newestRevision)
+    objects.submit(.compact, request, to: leader.index) { _ in }
+  }
+
   private func judge() {
     let hasWrites = observer.hasWrites(at: world.now)
     // A disk does harm only while it gets something to write.
@@ -213,7 +225,7 @@ package final class OwnerTrial {
   /// Asks `status --at` about the times in which the observer has suffered.
   private func judgePast() {
     let start = world.now - time * second
-    var moments = observer.badMoments.filter { !plan.repeats(($0.time - start) / second) }[...]
+    var moments = observer.badMoments[...]
     let times = moments.map { NodeClock.wall(at: $0.time) }
     world.replayPast(at: times, readsNotes: bug != .trustsSilence) { _, past in
       guard let (moment, period) = moments.popFirst() else { return }

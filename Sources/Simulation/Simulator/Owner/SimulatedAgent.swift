@@ -77,7 +77,8 @@ final class SimulatedAgent {
     queue.observe(
       view.concerns.map { withBug($0, in: cluster) }, readIncidents(of: cluster),
       record: recorded?.value, at: now)
-    if let news = queue.next(at: now, rank: view.rank),
+    let isCurrent = cluster.lastIndex == world.truth.lastIndex
+    if let news = queue.next(at: now, rank: view.rank), isCurrent || !news.needsCurrentLog,
       trial.deliver(
         OwnerMessage(news, cluster: "c", name: nil, sender: "", at: clock.wall), from: node)
     {
