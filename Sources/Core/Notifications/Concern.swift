@@ -113,9 +113,12 @@ extension Trouble {
 
   private var isProbe: Bool { key.condition.hasSuffix("-probe") }
 
-  /// Returns whether another trouble of the same node adds nothing: the node is silent, or the
-  /// other one is a probe and a component fails.
+  /// Returns whether another trouble adds nothing: there is no API to ask about the workloads, its
+  /// node is silent, or it is a probe and a component of its node fails.
   fileprivate func explains(_ other: Trouble) -> Bool {
+    if key.condition == Trouble.api, other.key.condition == ConditionID.workloads.name {
+      return true
+    }
     guard other.followsFromAbsence, other.node == node, other.key != key else { return false }
     // These say that applications wait for the owner.
     if [ConditionID.fence, .volumeReach].map(\.name).contains(other.key.condition) { return false }

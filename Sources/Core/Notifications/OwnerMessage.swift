@@ -84,7 +84,11 @@ package struct OwnerMessage: Equatable, Sendable {
   /// One printable line with the cluster's name, the impact and the cause.
   package var title: String {
     if let concern = news.new.first {
-      let causes = [Self.brief(concern.trouble.cause)] + starvation
+      // An outage of the whole cluster says nothing of the servers that are behind it.
+      let servers = news.open.filter { $0.trouble.key.condition == Trouble.server }
+      let concerns =
+        [concern] + ([.api, .writes].contains(concern.impact) ? servers.prefix(2) : [])
+      let causes = concerns.map { Self.brief($0.trouble.cause) } + starvation
       return "\(name): \(concern.impact.words): \(causes.joined(separator: "; "))"
     }
     let past = incident.map { " (it was: \($0.impact), \(Self.brief($0.cause)))" } ?? ""

@@ -23,7 +23,8 @@ package struct ServerConcerns: Sendable {
   /// Takes the view of a server that has a quorum.
   package init(on own: NodeID, in cluster: Cluster, isLeading: Bool, at now: Timestamp) {
     concerns = Concern.all(in: cluster, at: now)
-    rank = isLeading ? 0 : 1 + cluster.controlPlane.count { $0.id < own && $0.id != cluster.leader }
+    let followers = cluster.controlPlane.filter { $0.id != cluster.leader && !$0.isSuspected }
+    rank = isLeading ? 0 : 1 + followers.count { $0.id < own }
   }
 
   /// Takes the view of a server that has had no quorum since some time.

@@ -63,6 +63,16 @@ struct ReceiverTests {
     #expect(body["content"].text.unicodeScalars.count <= 2000)
   }
 
+  @Test("The title of an outage names the server that is lost")
+  func lostServer() throws {
+    let api = Trouble(.init(Trouble.api, of: "cluster"), cause: "none is ready", since: now)
+    let server = Trouble(.init(Trouble.server, of: "n1"), cause: "n1 is out of contact", since: now)
+    let news = alarm(Concern(api, at: 10, impact: .api), Concern(server, at: 11, impact: .server))
+    #expect(
+      try request(news, to: "http://h/t").body?["title"].text
+        == "home: no Kubernetes API: none is ready; n1 is out of contact")
+  }
+
   @Test("A title has the name, the impact and the cause without a log line; an outage is urgent")
   func title() throws {
     var concern = Concern.sample(10, impact: .api)
