@@ -85,7 +85,9 @@ package struct OwnerMessage: Equatable, Sendable {
   package var title: String {
     if let concern = news.new.first {
       // An outage of the whole cluster says nothing of the servers that are behind it.
-      let servers = news.open.filter { $0.trouble.key.condition == Trouble.server }
+      let servers = news.open.filter {
+        $0.trouble.key.condition == Trouble.server && $0.trouble.key != concern.trouble.key
+      }
       let concerns =
         [concern] + ([.api, .writes].contains(concern.impact) ? servers.prefix(2) : [])
       let causes = concerns.map { Self.brief($0.trouble.cause) } + starvation
