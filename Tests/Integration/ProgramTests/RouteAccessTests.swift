@@ -12,10 +12,10 @@ extension Program {
       "live", "ready", "healthy", "version", "admit", "microK8sHealth", "microK8sJoin",
       "microK8sOldJoin", "microK8sSign", "invitationProof", "challenge",
     ]
-    /// Their handlers look at whose key it is.
+    /// Their handlers look at whose key it is, or ask for an invitation.
     private static let ofAnyKey = ofAnyone.union([
       "membershipState", "membership", "succession", "holdings", "inviteLostNode", "program",
-      "volumeDigest", "volumeChanges", "serverNotice",
+      "volumeDigest", "volumeChanges", "serverNotice", "tryEncryptedPort",
     ])
     private static let ofWorker = ofAnyKey.union([
       "status", "nodes", "health", "endpoints", "whatIf", "policy", "datastore", "commands",
