@@ -19,6 +19,8 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
     "PodNetworkFeature: ip link set muster0 up", "Networking: ip -force -batch - link del muster0",
     "encryption: ip link set muster0 up",
     "encryption: unshare --net ip link add muster1 type wireguard",
+    // It repeats its record until that has come back to it, and the first one is enough.
+    "encryption: append",
     // A lost node is expected to be silent.
     "watches: \(API.membershipState.path)",
     // If no API server answers a node, its Node turns NotReady, which fails `health`.
