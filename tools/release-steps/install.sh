@@ -79,6 +79,10 @@ install_package() {
   DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-remove --install-recommends \
     -o DPkg::Lock::Timeout=600 "muster=$version" ||
     fail "apt has not installed muster $version, for the reason above."
+  # With the recommendations of this package, apt may install another kernel.
+  DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-remove --no-install-recommends \
+    -o DPkg::Lock::Timeout=600 wireguard-tools ||
+    echo "install.sh: apt has not installed wireguard-tools, which only a cluster that encrypts needs." >&2
 }
 
 download_archive() { # into the current directory

@@ -107,6 +107,18 @@ def test_apt_finds_both_architectures_beside_a_broken_source(machine: Enclosure)
 
 
 @pytest.mark.parametrize("method", ["apt"])
+def test_wireguard_comes_without_the_kernel_that_it_recommends(machine: Enclosure) -> None:
+    for name, field in ("wireguard-tools", "Recommends: kernel"), ("kernel", "Section: kernel"):
+        control = f"Package: {name}\nVersion: 1\nArchitecture: all\nMaintainer: lab\nDescription: lab\n{field}\n"
+        machine.shell(f"mkdir -p debian {name}/DEBIAN; printf '{control}' >{name}/DEBIAN/control")
+        machine.shell(f"dpkg-deb --build {name} debian")
+    machine.shell("cd debian; dpkg-scanpackages . >Packages")
+    machine.shell('echo "deb [trusted=yes] file:$PWD/debian ./" >/etc/apt/sources.list')
+    machine.shell(LINE)
+    assert machine.shell("dpkg-query --show --showformat '${Package} '").split() == ["muster", "wireguard-tools"]
+
+
+@pytest.mark.parametrize("method", ["apt"])
 def test_a_changed_package_is_refused(machine: Enclosure, served: Path) -> None:
     change(served / f"site/packages/{NEW}/muster_{NEW}_{architecture()}.deb", b"echo muster", b"echo mister")
     code, output = machine.attempt(LINE)

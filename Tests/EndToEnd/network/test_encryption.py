@@ -276,7 +276,8 @@ def test_refused_join(lab: None, package: Path, network: Network) -> None:
 
     for machine, place in (worker, "but WireGuard"), (server, "but on n1, WireGuard"):
         machine.shell("mv /usr/bin/wg /root")
-        refused(f"{machine.name} lacks wg", worker, join, "nothing was changed", place, "install wireguard-tools")
+        cure = "install --no-install-recommends wireguard-tools"
+        refused(f"{machine.name} lacks wg", worker, join, "nothing was changed", place, cure)
         machine.shell("mv /root/wg /usr/bin")
     cure = "UDP port 8474 of 203.0.113.4. Open that port"
     on_switch(CLOSED_PORT)

@@ -21,7 +21,9 @@ package enum PackageInstaller: String, CaseIterable, Sendable {
 
   /// Returns the command that installs some packages.
   package func command(installing packages: Set<Package>) -> String {
-    "\(rawValue) install " + packages.map(name).sorted().joined(separator: " ")
+    // With the recommendations of wireguard-tools, apt may install another kernel.
+    let options = self == .apt && packages.contains(.wireGuard) ? ["--no-install-recommends"] : []
+    return ([rawValue, "install"] + options + packages.map(name).sorted()).joined(separator: " ")
   }
 
   private func name(of package: Package) -> String {
