@@ -14,7 +14,7 @@ from registry import add_image
 from support.checks import expect, refused, require
 from support.nodes import PROCESSES
 from support.page import File
-from support.reader import follow, section
+from support.reader import LAB_INIT, follow, section
 
 HOOKS = """
 apiVersion: v1
@@ -49,7 +49,7 @@ def test_unattended(package: Path) -> None:
 
     def boot(name: str) -> str:
         Machine(name).shell("umask 077; cat >/root/token", stdin=token)
-        write(Machine(name).path("/root/install.sh"), script)
+        write(Machine(name).path("/root/install.sh"), script.replace("muster init", LAB_INIT))
         # As cloud-init runs it: in a unit, without a terminal or a home.
         return Machine(name).shell("systemd-run --wait --pipe --quiet sh /root/install.sh 2>&1 </dev/null")
 
