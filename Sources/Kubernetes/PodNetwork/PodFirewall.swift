@@ -24,6 +24,8 @@ package struct PodFirewall: Equatable, Sendable {
       #"iifname "veth*" icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"#
     return [
       "ct state established,related accept", #"iifname "lo" accept"#,
+      // The probe of a LoadBalancer compares its answer with that of the cluster address.
+      #"iifname "\#(ProbeNamespaces.outsideDevice)" accept"#,
       "\(family(isIPv6: layout.host.isIPv6)) saddr @members accept",
     ] + (pods.contains(where: \.isIPv6) ? [discovery] : [])
       + (pods + allowed).map { "\(family(isIPv6: $0.isIPv6)) saddr \($0) accept" }

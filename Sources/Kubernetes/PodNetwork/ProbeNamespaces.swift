@@ -17,7 +17,8 @@ package enum ProbeNamespaces {
   package static let podPort: UInt16 = 80
   package static let outsidePort: UInt16 = 8473
 
-  private static let devices = [pod: "vethmuster0", outside: "vethmuster1"]
+  static let outsideDevice = "vethmuster1"
+  private static let devices = [pod: "vethmuster0", outside: outsideDevice]
   static var deviceNames: [String] { devices.values.sorted() }
 
   /// Returns the address of the outside: 192.0.0.8, which RFC 7600 reserves as an address that no

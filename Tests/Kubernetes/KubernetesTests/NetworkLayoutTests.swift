@@ -62,6 +62,7 @@ import Testing
     for source in ["ip saddr @members", "ip saddr 192.168.1.0/24", "ip6 saddr fd00:10:244::/56"] {
       #expect(accepted.contains(source + " accept"))
     }
+    #expect(accepted.contains(#"iifname "vethmuster1" accept"#))
     #expect(accepted.contains { $0.firstRange(of: "nd-neighbor-advert") != nil })
     #expect(
       rules.dropFirst(accepted.count).map { $0.replacing(" counter drop", with: "") } == [
