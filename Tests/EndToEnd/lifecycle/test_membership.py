@@ -110,6 +110,27 @@ def test_remove_node(cluster: Cluster) -> None:
 
 
 @pytest.mark.shape(PAIR)
+def test_stop_keeps_files(cluster: Cluster) -> None:
+    """A pod that could move stays on a node that stops, and finds the files of its emptyDir again."""
+    server, worker = cluster.machines[0], cluster.worker
+    pod = objects(server, "deployments --field-selector metadata.name=web")[0]["spec"]["template"]["spec"]
+    pod |= {"affinity": None, "volumes": [{"name": "scratch", "emptyDir": {}}]}
+    pod["containers"][0]["volumeMounts"] = [{"name": "scratch", "mountPath": "/scratch"}]
+    labels = {"app": "cache"}
+    spec = {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}
+    manifest = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "cache"}, "spec": spec}
+    server.shell("muster kubectl cordon n1; muster kubectl create -f -", stdin=json.dumps(manifest))
+    server.shell("muster kubectl rollout status deployment/cache --timeout 3m; muster kubectl uncordon n1")
+    inside = "muster kubectl exec deployment/cache -- /busybox"
+    server.shell(f"{inside} sh -c 'echo kept >/scratch/note'")
+
+    said = cluster.type(worker, "muster stop")
+    require("the command names the pod", "do not move, and are down: default/cache-" in said)
+    worker.shell("muster start")
+    expect("the file is still there", server, f"{inside} cat /scratch/note", "kept")
+
+
+@pytest.mark.shape(PAIR)
 def test_refused_losses(cluster: Cluster) -> None:
     """No command loses a pod, its files or a budget's promise without the flag that it names."""
     server, worker = cluster.machines[0], cluster.worker
