@@ -161,7 +161,7 @@ package enum Host: Hashable, Comparable, Sendable, CustomStringConvertible {
 }
 
 /// A host and a port from 1 to 65535. Prints as `10.0.0.1:25000`, `[::1]:25000`, `n1.lan:25000`.
-package struct Address: Hashable, Comparable, Sendable, CustomStringConvertible {
+package struct Address: Hashable, Comparable, Sendable, TextCodable {
   package let host: Host
   package let port: UInt16
 

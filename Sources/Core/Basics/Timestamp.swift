@@ -1,5 +1,5 @@
 /// A time in milliseconds since 1970-01-01 UTC.
-package struct Timestamp: Hashable, Comparable, Sendable {
+package struct Timestamp: Codable, Hashable, Comparable, Sendable {
   /// The start of 1970.
   package static let epoch: Timestamp = Timestamp(milliseconds: 0)
 

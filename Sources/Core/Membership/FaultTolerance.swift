@@ -2,9 +2,9 @@
 ///
 /// In a joint configuration both halves need a majority (dissertation §4.3), so the weaker half
 /// decides.
-package struct FaultTolerance: Hashable, Sendable {
+package struct FaultTolerance: Codable, Hashable, Sendable {
   /// A set of voters that needs a majority: all voters, or one half of a joint configuration.
-  package struct Half: Hashable, Sendable {
+  package struct Half: Codable, Hashable, Sendable {
     /// The voters, sorted.
     package var voters: [NodeID]
     /// The healthy voters, sorted.

@@ -4,7 +4,7 @@ package import Basics
 import PlainText
 
 /// A node's random identity. It is never reused and never 0. Printed as 16 hex digits.
-package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
+package struct NodeID: Hashable, Comparable, Sendable, TextCodable {
   package let rawValue: UInt64
   package init(_ rawValue: UInt64) { self.rawValue = rawValue }
   package static func < (a: NodeID, b: NodeID) -> Bool { a.rawValue < b.rawValue }
@@ -17,10 +17,15 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
 }
 
 /// A cluster's random identity. Printed as 16 hex digits.
-package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
+package struct ClusterID: Hashable, Sendable, TextCodable {
   package let rawValue: UInt64
   package init(_ rawValue: UInt64) { self.rawValue = rawValue }
   package var description: String { hex(rawValue) }
+  /// Parses exactly 16 hex digits.
+  package init?(_ text: String) {
+    guard text.utf8.count == 16, let value = UInt64(hexDigits: text) else { return nil }
+    rawValue = value
+  }
 }
 
 /// A command's identity, created by the client. Two requests with the same id are the same command.

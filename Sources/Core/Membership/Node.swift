@@ -1,7 +1,7 @@
 package import Basics
 
 /// The role of a node in the cluster.
-package enum NodeRole: UInt8, Sendable, CaseIterable {
+package enum NodeRole: UInt8, Codable, Sendable, CaseIterable {
   /// Keeps the log and serves the API.
   case controlPlane = 1
   /// Runs workloads and reaches the API servers through its proxy.
@@ -9,7 +9,7 @@ package enum NodeRole: UInt8, Sendable, CaseIterable {
 }
 
 /// The role of a control-plane node in the datastore, as in go-dqlite.
-package enum DatastoreRole: UInt8, Sendable, CaseIterable {
+package enum DatastoreRole: UInt8, Codable, Sendable, CaseIterable {
   /// Votes and keeps the log. MicroK8s calls it a datastore master node.
   case voter = 1
   /// Keeps the log and is next in line for a vote.
@@ -19,7 +19,7 @@ package enum DatastoreRole: UInt8, Sendable, CaseIterable {
 }
 
 /// The addresses at which a node is reachable.
-package struct Endpoints: Hashable, Sendable {
+package struct Endpoints: Codable, Hashable, Sendable {
   /// The cluster API (HTTPS).
   package var cluster: Address
   /// Raft (mutual TLS); nil for workers.

@@ -4,7 +4,7 @@
 /// A voter *counts* if it is observed as fit, and the log has no doubt about it. Only such voters
 /// promise anything. A voter that does not count may still acknowledge, and so keep the cluster
 /// working.
-package struct Verdict: Hashable, Sendable {
+package struct Verdict: Codable, Hashable, Sendable {
   /// The margin of the voters that count.
   package let counted: FaultTolerance
   /// The margin of the voters that acknowledge events, or are not observed yet.

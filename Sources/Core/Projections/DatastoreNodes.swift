@@ -5,7 +5,7 @@ package import Membership
 
 /// The datastore addresses of voters (masters) and standbys, in the order of joining. Members
 /// without such an address are left out.
-package struct DatastoreNodes: Hashable, Sendable {
+package struct DatastoreNodes: Codable, Hashable, Sendable {
   package var masters: [Address]
   package var standbys: [Address]
 

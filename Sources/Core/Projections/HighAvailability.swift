@@ -8,9 +8,9 @@ import PlainText
 
 /// A `Verdict` in words: whether the cluster survives the next failure, and which failures it would
 /// not survive. Names are in the order of joining.
-package struct HighAvailability: Hashable, Sendable {
+package struct HighAvailability: Codable, Hashable, Sendable {
   /// What the log or the observation supports.
-  package struct Assessment: Hashable, Sendable {
+  package struct Assessment: Codable, Hashable, Sendable {
     package var isHighlyAvailable: Bool
     /// How many more voters may fail.
     package var canLose: Int
@@ -19,7 +19,7 @@ package struct HighAvailability: Hashable, Sendable {
     package var healthy: [String]
   }
   /// What the answering node observes.
-  package struct Observed: Hashable, Sendable {
+  package struct Observed: Codable, Hashable, Sendable {
     package var verdict: Assessment
     /// The observing node's name.
     package var by: String
@@ -29,7 +29,7 @@ package struct HighAvailability: Hashable, Sendable {
   }
 
   /// A failure domain with voters in it.
-  package struct Domain: Hashable, Sendable {
+  package struct Domain: Codable, Hashable, Sendable {
     package var name: String
     package var voters: Int
     /// How many of them count now.

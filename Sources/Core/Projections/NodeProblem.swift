@@ -17,7 +17,7 @@ package struct Suspicion: Hashable, Sendable {
 }
 
 /// A node that does not count, or whose recorded and observed states differ.
-package struct NodeProblem: Hashable, Sendable {
+package struct NodeProblem: Codable, Hashable, Sendable {
   package var name: String
   /// The recorded problem; nil if there is none.
   package var recorded: String?
@@ -36,6 +36,9 @@ package struct NodeProblem: Hashable, Sendable {
     let parts = [recorded.map { "recorded: \($0)" }, observed]
     return "\(name): " + parts.compactMap { $0 }.joined(separator: " · ")
   }
+
+  /// Returns the sentence as a worker's `status` ends with it.
+  package func line(on screen: Screen) -> String { screen.wrapped(sentence) + "\n" }
 
   /// The number of missing entries up to which the leader counts a node as caught up.
   private static let lagLimit: UInt64 = 256

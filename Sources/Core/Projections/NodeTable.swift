@@ -4,14 +4,14 @@ package import Basics
 package import Membership
 
 /// A node as recorded in the log and, where available, as observed.
-package struct NodeRow: Hashable, Sendable {
-  package enum Status: String, Hashable, Sendable {
+package struct NodeRow: Codable, Hashable, Sendable {
+  package enum Status: String, Codable, Hashable, Sendable {
     case ready = "Ready"
     case notReady = "NotReady"
     /// Not observed yet, or only the log is known, which does not record a worker's readiness.
     case unknown = "Unknown"
   }
-  package enum State: String, Hashable, Sendable {
+  package enum State: String, Codable, Hashable, Sendable {
     case ready
     case notReady = "not ready"
     case unknown
@@ -86,7 +86,7 @@ package struct NodeRow: Hashable, Sendable {
 }
 
 /// All nodes, in the order of joining.
-package struct NodeTable: Hashable, Sendable {
+package struct NodeTable: Codable, Hashable, Sendable {
   package var rows: [NodeRow]
 
   /// The time that a new node has for its first contact.

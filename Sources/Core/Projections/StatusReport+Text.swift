@@ -54,8 +54,8 @@ extension StatusReport {
       text += differences.count > 5 ? "; more in muster get\n" : "\n"
     }
     if let addOns {
-      let off = AddOn.allCases.filter { !addOns.contains($0) }.map(\.rawValue)
-      text += "addons: " + (addOns.isEmpty ? "none" : addOns.map(\.rawValue).joined(separator: " "))
+      let off = AddOn.allCases.map(\.rawValue).filter { !addOns.contains($0) }
+      text += "addons: " + (addOns.isEmpty ? "none" : addOns.joined(separator: " "))
       text += off.isEmpty ? "\n" : " (disabled: \(off.joined(separator: " ")))\n"
     }
     if let support { text += "support: \(support)\n" }
@@ -67,6 +67,13 @@ extension StatusReport {
       ? nodes.decorated(nodeTable, on: screen, width: screen.width) : nodeTable.render(indent: 2)
     let advice = next.map { "\(screen.painted("next:", .cyan)) \($0)\n" } ?? ""
     return screen.wrapped(text) + "\n" + table + "\n" + screen.wrapped(advice + basisText) + "\n"
+      + workerProblems.map { $0.line(on: screen) }.joined()
+  }
+
+  /// Returns the outage, which a terminal shows before the lines that programs read.
+  package func outageLine(on screen: Screen) -> String {
+    guard screen.isTerminal, let outage else { return "" }
+    return screen.painted(outage, .red, isBold: true) + "\n"
   }
 
   private var kubernetesText: String {

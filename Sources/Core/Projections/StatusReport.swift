@@ -4,15 +4,18 @@ package import Basics
 package import Membership
 
 /// The state of a cluster as one node reports it, or as it was at an index.
-package struct StatusReport: Hashable, Sendable {
-  package enum Kubernetes: Hashable, Sendable {
+///
+/// Agents send it to commands and workers, which may run another release. So a new property of it
+/// or of its parts is optional, and the others keep their names.
+package struct StatusReport: Codable, Hashable, Sendable {
+  package enum Kubernetes: Codable, Hashable, Sendable {
     /// The cluster only manages membership; muster itself serves the API.
     case membershipOnly
     /// Real API servers run beside the nodes.
     case servers(ready: Int, total: Int)
   }
   /// How the report was obtained.
-  package enum Basis: Hashable, Sendable {
+  package enum Basis: Codable, Hashable, Sendable {
     /// The leader confirmed that nothing newer was committed.
     case confirmed
     /// The answering node's own state, with the time since it last heard from a leader; nil
@@ -55,8 +58,8 @@ package struct StatusReport: Hashable, Sendable {
   package var next: String?
   /// How far recorded time is ahead of this clock; nil within usual differences.
   package let timeAhead: Duration?
-  /// The enabled add-ons; nil if the cluster has no settings.
-  package let addOns: [AddOn]?
+  /// The names of the enabled add-ons; nil if the cluster has no settings.
+  package let addOns: [String]?
   /// The rollout that has not ended, or that has left work to do, in a sentence.
   package let rollout: String?
   /// The flags in `args/` by which nodes differ.
@@ -69,6 +72,8 @@ package struct StatusReport: Hashable, Sendable {
   package let backup: BackupReport?
   /// What the loss of a node would cost of its volumes, in a sentence for each.
   package let stakes: [String]
+  /// The own problems of a worker that has passed the report on. Only the full text shows them.
+  package var workerProblems: [NodeProblem] = []
 
   /// From this difference on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Duration = .seconds(10)
@@ -101,7 +106,7 @@ package struct StatusReport: Hashable, Sendable {
     datastoreCondition = facts.datastore
     let ahead = state.lastTime - facts.now
     timeAhead = health != nil && ahead > Self.timeAheadLimit ? ahead : nil
-    addOns = state.setup.since == nil ? nil : AddOn.allCases.filter(state.setup.has)
+    addOns = state.setup.since == nil ? nil : AddOn.allCases.filter(state.setup.has).map(\.rawValue)
     let shown = state.setup.hasUnfinishedKey ? state.setup.rollout : state.setup.openRollout
     rollout = shown.map { RolloutView($0, in: state, health: health).sentence }
     differences = state.setup.differences(in: state)

@@ -29,7 +29,7 @@ package struct Query: Sendable {
     return number
   }
 
-  /// The client's terminal.
+  /// The terminal of a client that asks for text, as 0.7.0 does.
   package var screen: Screen {
     Screen(width: self[.columns].map { max(Int(clamping: $0), 40) }, isColoured: flag(.colour))
   }

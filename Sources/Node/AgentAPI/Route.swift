@@ -65,10 +65,12 @@ package struct Route<Body: Codable & Sendable, Answer: Codable & Sendable>: Send
     with(flag, condition ? true : nil)
   }
 
-  /// Returns a request for text that fits a screen. Older agents ignore that.
-  package func fitting(_ screen: Screen) -> Self {
-    guard let width = screen.width else { return self }
-    return with(.columns, UInt64(clamping: width)).with(.colour, if: screen.isColoured)
+  /// Returns a request for the text of `status` or `nodes`, which is all that 0.7.0 answers with.
+  package func asText(_ format: String, on screen: Screen) -> Self {
+    let request = with(.format, format)
+    guard let width = screen.width else { return request }
+    return request.with(.columns, UInt64(clamping: width)).with(.colour, if: screen.isColoured)
+      .with(.outage)
   }
 
   /// Returns the request with a value for the variable in its path.

@@ -31,7 +31,7 @@ extension StatusAnswer {
     pending = report.pending
     rollout = report.rollout
     differences = report.differences.isEmpty ? nil : report.differences
-    addons = report.addOns?.map(\.rawValue)
+    addons = report.addOns
     troubles = report.problems.map {
       Problem(node: $0.name, recorded: $0.recorded, observed: $0.observed)
     }

@@ -2,7 +2,7 @@ import Membership
 import PlainText
 package import Projections
 
-/// The answer to `GET /v1/status?format=json`, which `muster status` prints as JSON or YAML. Its
+/// What `muster status` prints as JSON or YAML, and the answer to `GET /v1/status?format=json`. Its
 /// keys are stable. A key that release 0.1.0 lacks is optional, so it reads any agent's answer.
 package struct StatusAnswer: Codable, Sendable {
   /// What the log or the observation supports.

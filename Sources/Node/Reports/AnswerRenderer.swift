@@ -40,21 +40,21 @@ package enum AnswerRenderer {
     throws -> String
   {
     switch format {
-    case "pretty": report.text(on: screen)
-    case "short": report.short
+    case "pretty": report.outageLine(on: screen) + report.text(on: screen)
+    case "short": report.outageLine(on: screen) + report.short
     case "yaml": try StatusAnswer(report).yaml()
     case "json": try StatusAnswer(report).rendered(yaml: false)
     default: throw unknown(format, "pretty, short, yaml or json")
     }
   }
 
-  package static func nodes(_ report: StatusReport, format: String, on screen: Screen = .pipe)
+  package static func nodes(_ nodes: NodeTable, format: String, on screen: Screen = .pipe)
     throws -> String
   {
-    let list = NodeListJSON(nodes: report.nodes.rows.map(StatusAnswer.Node.init))
+    let list = NodeListJSON(nodes: nodes.rows.map(StatusAnswer.Node.init))
     return switch format {
-    case "table", "pretty": report.nodes.text(wide: false, on: screen)
-    case "wide": report.nodes.text(wide: true, on: screen)
+    case "table", "pretty": nodes.text(wide: false, on: screen)
+    case "wide": nodes.text(wide: true, on: screen)
     case "json", "yaml": try list.rendered(yaml: format == "yaml")
     default: throw unknown(format, "pretty, wide, json or yaml")
     }

@@ -262,8 +262,7 @@ package struct HistoryReader: Sendable {
     let client = LocalClient(directory)
     var reports: [SupportBundle.AgentAnswer] = []
     // A bundle is most needed when the agent fails, so it takes the reports that it can get.
-    if let status = try? await client.call(API.status.with(.format, "pretty"), timeout: .seconds(3))
-    {
+    if let status = try? await client.statusText(format: "pretty", timeout: .seconds(3)) {
       reports.append(report("status", "muster status", status))
     }
     // Without an answer, the bundle has no report on health.
@@ -286,7 +285,7 @@ package struct HistoryReader: Sendable {
 
   package func nodes(_ state: Cluster, format: String, on screen: Screen = .pipe) throws -> String {
     let report = StatusReport(state, now: state.lastTime, observedHealth: nil, basis: .replayed)
-    let text = try AnswerRenderer.nodes(report, format: format, on: screen)
+    let text = try AnswerRenderer.nodes(report.nodes, format: format, on: screen)
     return format == "pretty" || format == "wide" ? screen.wrapped(header(state)) + text : text
   }
 

@@ -84,8 +84,8 @@ package struct ClusterBackup {
 
   /// Waits until this node has all committed events. Returns false if no leader confirms that.
   private static func confirmEvents(_ directory: DataDirectory) async -> Bool {
-    let route = API.status.with(.format, "short").with(.consistent).with(.timeout, .seconds(10))
-    return (try? await LocalClient(directory).call(route)) != nil
+    let route = API.status.with(.consistent).with(.timeout, .seconds(10))
+    return (try? await LocalClient(directory).call(route, as: Nothing.self)) != nil
   }
 
   /// Writes the backup. A file gets its name only when it is complete, durable and read back.

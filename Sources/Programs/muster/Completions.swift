@@ -89,7 +89,7 @@ private struct TypedLine {
     await list(API.tokens)?.tokens?.filter { $0.state == "active" }.map(\.id) ?? []
   }
 
-  private func list(_ route: API.Get<String>) async -> Listing? {
+  private func list(_ route: Route<Nothing, some Any>) async -> Listing? {
     // Shells pass `--data-dir=DIR` as one word or as three.
     let words = before.flatMap { $0.split(separator: "=", maxSplits: 1) }
     let typed = words.drop { $0 != "--data-dir" }.dropFirst().first.map(String.init)

@@ -9,6 +9,8 @@ import ObjectArchive
 import PastObjects
 import PlainText
 import Platform
+import Projections
+import Reports
 
 struct Kubectl: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -61,7 +63,7 @@ struct Kubectl: AsyncParsableCommand {
         "kubectl is not installed (it is not in PATH); without it only this is answered: "
           + "muster kubectl get nodes [-o wide]")
     }
-    Terminal.out(try await LocalClient(directory).call(API.nodes.with(.format, format)))
+    Terminal.out(try await LocalClient(directory).nodesText(format: format))
   }
 
   /// Through a proxy without any server, kubectl would try for most of a minute.

@@ -56,10 +56,9 @@ struct Nodes: AsyncParsableCommand {
   }
 
   private func answer() async throws -> String {
-    let name = format == .pretty ? "table" : format.rawValue
     // Rows that come later must match the header, so no column is fitted.
     let screen = watch ? Screen.pipe : Terminal.screen
-    return try await origin.agent.client.call(API.nodes.with(.format, name).fitting(screen))
+    return try await origin.agent.client.nodesText(format: format.rawValue, on: screen)
   }
 
   /// Returns each row, with the cells that do not change with time alone: name, status, roles,

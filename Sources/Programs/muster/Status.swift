@@ -97,19 +97,15 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     return try await agent.client.status(timeout: .seconds(30)).addons?.contains(name) == true
   }
 
-  /// Whether a person reads the output.
-  private var isInteractive: Bool {
-    isatty(STDOUT_FILENO) == 1 && (format == .pretty || format == .short)
-  }
+  /// Where the output is shown. YAML and JSON are the same everywhere.
+  private var screen: Screen { format == .pretty || format == .short ? Terminal.screen : .pipe }
 
   private func answer(wait: Duration? = nil, timeout: Duration) async throws -> String {
     let limit = self.timeout.flatMap { $0 == .zero ? nil : $0 } ?? .seconds(10)
-    var route = API.status.with(.format, format.rawValue)
+    var route = API.status.with(.wait, wait.map { UInt64(clamping: $0.wholeSeconds) })
     if consistent { route = route.with(.consistent).with(.timeout, limit) }
-    if isInteractive { route = route.with(.outage).fitting(Terminal.screen) }
-    return try await agent.client.call(
-      route.with(.wait, wait.map { UInt64(clamping: $0.wholeSeconds) }),
-      timeout: timeout + (consistent ? limit : .zero))
+    return try await agent.client.statusText(
+      route, format: format.rawValue, on: screen, timeout: timeout + (consistent ? limit : .zero))
   }
 
   /// Retries until an agent is ready to answer and kubectl works, or the time is over.

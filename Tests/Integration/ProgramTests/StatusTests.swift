@@ -137,6 +137,34 @@ extension Program {
       }
     }
 
+    @Test("A worker adds its problems to the report, and to the text that 0.7.0 asks for")
+    func worker() async throws {
+      try await withSandbox { sandbox in
+        let (n1, w1) = (try await sandbox.startCluster(1)[0], sandbox.addNode("w1"))
+        let file = sandbox.directory.appendingPathComponent("w1.yaml").path
+        try "no-such-key: 1\n".write(toFile: file, atomically: true, encoding: .utf8)
+        w1.flags = ["--config", file]
+        try await w1.start()
+        try await n1.admit(w1, worker: true)
+        func get(_ target: String) async throws -> String {
+          let words = ["-s", "--unix-socket", w1.data + "/agent.sock", "http://localhost" + target]
+          return try await Tool("curl", words, sandbox.directory).result().out
+        }
+        let printed = try await w1.succeed("status")
+        for text in [printed, try await get("/v1/status?format=pretty")] {
+          let last = try #require(text.split(separator: "\n").last)
+          #expect(text.hasPrefix("muster is running\n") && text.contains("w1 *"), "\(text)")
+          #expect(last.hasPrefix("w1: ") && last.contains("no-such-key"), "\(text)")
+        }
+        #expect(try await get("/v1/status").contains(#""workerProblems":[{"name":"w1""#))
+        #expect(try await get("/v1/nodes").hasPrefix(#"{"rows":["#))
+        for route in ["status?format=pretty", "nodes?format=table"] {
+          let painted = try await get("/v1/\(route)&columns=60&colour=1")
+          #expect(painted.contains("LAST SEEN") && painted.contains("\u{1B}["), "\(painted)")
+        }
+      }
+    }
+
     @Test(
       "Every node reports a voter with a full disk as unhealthy",
       .enabled(if: ProgramInTrouble.DiskTests.hasShim, "no C compiler (cc) here"))

@@ -97,6 +97,48 @@ struct StatusViewTests {
     #expect(try answer.rendered(yaml: false) == text)
   }
 
+  @Test("is made from a report that reaches the command whole")
+  func reportTravels() throws {
+    var report = eventfulReport
+    report.basis = .local(sinceLeader: .microseconds(1_234_567))
+    report.workerProblems = [NodeProblem(name: "w1", recorded: nil, observed: "a hook fails")]
+    #expect(
+      try JSONDecoder().decode(StatusReport.self, from: JSONEncoder().encode(report)) == report)
+    let text = try AnswerRenderer.status(report, format: "pretty")
+    #expect(text.hasSuffix(" just now\nw1: a hook fails\n"))
+    for format in ["short", "yaml", "json"] {
+      #expect(try !AnswerRenderer.status(report, format: format).contains("w1"))
+    }
+  }
+
+  @Test("is made from the report of an earlier release, and of one with more keys and add-ons")
+  func otherReleases() throws {
+    let half = #"{"halves": [{"voters": ["0000000000000001"], "healthy": ["0000000000000001"]}]}"#
+    let json = """
+      {"highAvailability": {
+        "verdict": {"counted": \(half), "acknowledging": \(half), "acknowledgesWrites": true,
+          "refusesWrites": false, "takesWrites": true, "unobserved": []},
+        "recorded": {"isHighlyAvailable": false, "canLose": 0, "quorumHeld": true, "healthy": []},
+        "critical": ["n1"], "uncounted": [], "unobserved": [], "sentence": "can lose: 0",
+        "domains": [{"name": "1", "voters": 1, "healthy": 1, "isCritical": true}]},
+      "datastore": {"masters": ["[::1]:19001"], "standbys": []},
+      "kubernetes": {"servers": {"ready": 1, "total": 1}}, "basis": {"confirmed": {}},
+      "cluster": "00000000000000c1", "incarnation": 1, "term": 1, "index": 9,
+      "time": {"milliseconds": 0}, "leader": "n1", "addOns": ["dns", "later"], "later": true,
+      "problems": [], "workerProblems": [{"name": "w1", "observed": "a hook fails"}],
+      "alerts": [], "differences": [], "failover": [], "stakes": [],
+      "nodes": {"rows": [{"id": "0000000000000001", "name": "n1", "role": 1, "datastoreRole": 1,
+        "status": "Ready", "agentStatus": "Ready", "state": "ready", "isLeader": true,
+        "isHere": true, "age": [0, 0], "version": "0.8.0", "kubernetes": "1.34.3",
+        "endpoints": {"cluster": "[::1]:25000", "extra": []}, "failureDomain": "1",
+        "apiserverReady": true, "joinIndex": 1, "isArbiter": false, "isStarting": false,
+        "isStopped": false}]}}
+      """
+    let text = try JSONDecoder().decode(StatusReport.self, from: Data(json.utf8)).pretty
+    #expect(text.contains("master nodes: [::1]:19001\n"))
+    #expect(text.contains("1 of 1 api server ready, release 1.34.3\naddons: dns later ("))
+  }
+
   @Test("says whether another node may be restarted, even if the cluster tolerates no failure")
   func restartable() throws {
     func obstacle(

@@ -1,9 +1,10 @@
 // `muster status` and `muster nodes`. These routes gather the facts, and `StatusReport` judges
-// them. A worker relays the text of a control-plane node.
+// them. The answers are values, which the command renders. A worker asks a control-plane node.
 
 import AgentAPI
 import Basics
 import Hooks
+import Hummingbird
 import Lifecycle
 import Membership
 import NodeCommands
@@ -19,42 +20,51 @@ import StorageFeature
 extension Routes {
   var status: [ServedRoute] {
     [
-      answer(API.status) { call in
-        let text = try await statusText(call.query)
+      serve(API.status) { call in
+        let response = try await statusResponse(call.query)
         try call.check()
-        return text
+        return response
       },
-      answer(API.nodes) { try await nodesText($0.query) },
+      serve(API.nodes) { try await nodesResponse($0.query) },
     ]
   }
 
-  private func statusText(_ query: Query) async throws -> String {
-    let format = query[.format] ?? "pretty"
-    if case .worker(let worker) = agent.mode {
-      let route = API.status.with(.format, format).with(.here, agent.file.nodeID)
-        .with(.outage, if: query.flag(.outage)).fitting(query.screen)
-      let text = try await worker.ask(route)
-      guard format == "pretty" else { return text }
-      return text + ownProblems.map { query.screen.wrapped($0.sentence) + "\n" }.joined()
+  private func statusResponse(_ query: Query) async throws -> Response {
+    if let format = query[.format] {
+      return AgentResponse.text(try await statusText(format, query))
     }
+    guard case .worker(let worker) = agent.mode else {
+      return try AgentResponse.json(await statusReport(query))
+    }
+    let answer = try await worker.ask(API.status.with(.here, agent.file.nodeID), as: [UInt8].self)
+    guard var report = try? JSON.decode(StatusReport.self, answer) else {
+      // A server of 0.7.0 has sent text. The command then asks again, with its format.
+      return AgentResponse.bytes(answer, type: "text/plain; charset=utf-8")
+    }
+    report.workerProblems = ownProblems
+    return try AgentResponse.json(report)
+  }
+
+  private func nodesResponse(_ query: Query) async throws -> Response {
+    if let format = query[.format] {
+      return AgentResponse.text(try await nodesText(format, query))
+    }
+    guard case .worker(let worker) = agent.mode else {
+      return try AgentResponse.json(await nodeTable(query))
+    }
+    return AgentResponse.text(try await worker.ask(API.nodes, as: String.self))
+  }
+
+  private func statusReport(_ query: Query) async throws -> StatusReport {
     let node = try agent.controlPlane("tell the state")
     if let seconds = try query.number(.wait) {
       try await waitForLeader(of: node, atMost: .seconds(min(seconds, 86400)))
     }
-    let report = StatusReport(try await statusFacts(of: node, query))
-    let text = try AnswerRenderer.status(report, format: format, on: query.screen)
-    // On a terminal, the outage comes before the lines that programs read.
-    guard query.flag(.outage), let outage = report.outage else { return text }
-    return query.screen.painted(outage, .red, isBold: true) + "\n" + text
+    return StatusReport(try await statusFacts(of: node, query))
   }
 
-  private func nodesText(_ query: Query) async throws -> String {
-    let format = query[.format] ?? "table"
-    if case .worker(let worker) = agent.mode {
-      return try await worker.ask(API.nodes.with(.format, format).fitting(query.screen))
-    }
-    let view = try await clusterView(of: agent.controlPlane("list nodes"), query)
-    return try AnswerRenderer.nodes(StatusReport(view.facts), format: format, on: query.screen)
+  private func nodeTable(_ query: Query) async throws -> NodeTable {
+    StatusReport(try await clusterView(of: agent.controlPlane("list nodes"), query).facts).nodes
   }
 
   private func statusFacts(of node: ControlPlane, _ query: Query) async throws -> StatusFacts {
@@ -106,5 +116,27 @@ extension Routes {
     }
     guard view.state.isFormed else { throw APIError.noLog }
     return view
+  }
+}
+
+// A request that names a format gets text. Commands and workers of 0.7.0 always name one, and a
+// server of 0.7.0 has only text for this worker. Once `OldestPeer` is later, only `format=json` is
+// needed, which the doctor and others decode. `Route.asText` and `Query.screen` can then go too.
+extension Routes {
+  private func statusText(_ format: String, _ query: Query) async throws -> String {
+    guard case .worker(let worker) = agent.mode else {
+      return try AnswerRenderer.status(await statusReport(query), format: format, on: query.screen)
+    }
+    let route = API.status.with(.here, agent.file.nodeID).asText(format, on: query.screen)
+    let text = try await worker.ask(route, as: String.self)
+    guard format == "pretty" else { return text }
+    return text + ownProblems.map { $0.line(on: query.screen) }.joined()
+  }
+
+  private func nodesText(_ format: String, _ query: Query) async throws -> String {
+    guard case .worker(let worker) = agent.mode else {
+      return try AnswerRenderer.nodes(await nodeTable(query), format: format, on: query.screen)
+    }
+    return try await worker.ask(API.nodes.asText(format, on: query.screen), as: String.self)
   }
 }

@@ -102,7 +102,7 @@ extension WorkerNode: WorkerAccess {
       for server in endpoints.servers.compactMap(NodeAddress.init) {
         group.addTask {
           // A server that fails or is late confirms nothing.
-          (try? await self.client.call(route, at: server, timeout: .seconds(3))) != nil
+          (try? await self.client.send(route, to: server, timeout: .seconds(3))) != nil
         }
       }
       return await group.contains(true)

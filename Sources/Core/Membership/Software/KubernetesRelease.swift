@@ -1,5 +1,7 @@
+import Basics
+
 /// A release of Kubernetes 1.
-package struct KubernetesRelease: Hashable, Sendable, CustomStringConvertible {
+package struct KubernetesRelease: Hashable, Sendable, TextCodable {
   package let minor: Int
   package let patch: Int
   /// Older releases lack settings that muster gives.
