@@ -536,12 +536,13 @@ let layers: [Target] = [
 let laws: [Target] = [
   .target(name: "TestProcess", path: "Tests/Platform/TestProcess"),
   library("Tests/Platform/TestSupport"),
+  library("Tests/Platform/Fakes", ["Basics", "Platform"]),
   .target(name: "Allocations", path: "Tests/Core/Allocations"),
   tests(
     "Tests/Core/ControllersTests",
     [
       "AddOnControllers", "Basics", "ControllerKit", "ControllerLoop", "Controllers",
-      "FakeKubernetes", "IngressRules", "KubernetesClient", "KubernetesObjects",
+      "FakeKubernetes", "Fakes", "IngressRules", "KubernetesClient", "KubernetesObjects",
       "LoadBalancerRules", "Membership", "NetworkPolicies", "NodeControllers", "PlainText",
       "Platform", "Projections", "Raft", "Replication", "TraefikReports", "VolumeRules", "Logging",
     ]),
@@ -611,9 +612,9 @@ let laws: [Target] = [
   tests(
     "Tests/Kubernetes/ComponentsTests",
     [
-      "AgentAPI", "Basics", "Certificates", "Components", "Distribution", "KubernetesObjects",
-      "Membership", "NodeFiles", "NodeOptions", "NodeServices", "Platform", "PodNetwork", "Probes",
-      "Projections", "SettingInput", "Transport", "Volumes", "Logging",
+      "AgentAPI", "Basics", "Certificates", "Components", "Distribution", "Fakes",
+      "KubernetesObjects", "Membership", "NodeFiles", "NodeOptions", "NodeServices", "Platform",
+      "PodNetwork", "Probes", "Projections", "SettingInput", "Transport", "Volumes", "Logging",
     ]),
   tests(
     "Tests/Kubernetes/KubernetesTests",
@@ -624,18 +625,18 @@ let laws: [Target] = [
     ]),
   library(
     "Tests/Kubernetes/FakeKubernetes",
-    ["Basics", "KubernetesClient", "KubernetesObjects", "Membership", "PlainText", "Platform"]),
+    ["KubernetesClient", "KubernetesObjects", "PlainText", "Platform"]),
   tests(
     "Tests/Kubernetes/KubernetesClientTests",
     [
-      "Basics", "FakeKubernetes", "KubernetesClient", "KubernetesObjects", "Membership",
+      "Basics", "FakeKubernetes", "Fakes", "KubernetesClient", "KubernetesObjects", "Membership",
       "NodeFiles", "PlainText", "Platform", "NIOPosix",
     ]),
   tests(
     "Tests/Agent/AgentTests",
     [
       "AgentAPI", "AgentServer", "Basics", "Certificates", "Components", "ControllerKit",
-      "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Hooks",
+      "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Fakes", "Hooks",
       "IngressFeature", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
       "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
       "NodeRuntime", "NodeServices", "Notifications", "NotifyFeature", "ObjectHistoryFeature",
@@ -646,8 +647,8 @@ let laws: [Target] = [
   tests(
     "Tests/Agent/LifecycleTests",
     [
-      "AgentAPI", "Basics", "Lifecycle", "Membership", "NodeChanges", "NodeFiles", "NodeOptions",
-      "PlainText", "Platform", "Projections", "Schema", "Logging",
+      "AgentAPI", "Basics", "Fakes", "Lifecycle", "Membership", "NodeChanges", "NodeFiles",
+      "NodeOptions", "PlainText", "Platform", "Projections", "Schema", "Logging",
     ]),
   tests(
     "Tests/Operations/BackupTests",

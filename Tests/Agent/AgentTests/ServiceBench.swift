@@ -1,6 +1,7 @@
-// What a test of a service needs: a clock that the test moves, a log, and other nodes.
+// What a test of a service needs: a task that runs it, a log, and other nodes.
 
 import Basics
+import Fakes
 import NodeKit
 import Testing
 
@@ -9,69 +10,17 @@ import Testing
 @testable import NodeRuntime
 @testable import Platform
 
-/// A clock that stands still until a test moves it.
-final class TestClock: ServiceClock {
-  private typealias Sleeper = (id: UInt64, due: Instant, wakeup: CheckedContinuation<Void, Never>)
-  private let state = Shared<(now: Instant, sleepers: [Sleeper])>((.zero, []))
-  private let signals: [VersionSignal]
-  fileprivate let hasEnded = Shared(false)
-
-  /// - Parameter signals: those that the service waits for without a time limit.
-  init(idleAt signals: VersionSignal...) { self.signals = signals }
-
-  var now: Instant { state.value.now }
-  var wall: Timestamp { Timestamp(seconds: 1_800_000_000) + (now - .zero) }
-  /// Whether the service has a timer, and does not only wait for a change.
-  var hasTimer: Bool { !state.value.sleepers.isEmpty }
-
-  func sleep(_ duration: Duration) async -> Bool {
-    let id = Random.number()
-    await withTaskCancellationHandler {
-      await withCheckedContinuation { wakeup in
-        state.withLock { $0.sleepers.append((id, $0.now + duration, wakeup)) }
-        if Task.isCancelled { wake(id) }
-      }
-    } onCancel: {
-      wake(id)
-    }
-    return !Task.isCancelled
-  }
-
-  private func wake(_ id: UInt64) {
-    state.withLock { state in
-      state.sleepers.firstIndex { $0.id == id }.map { state.sleepers.remove(at: $0) }
-    }?.wakeup.resume()
-  }
-
-  /// Lets time pass, one timer after another, and returns once the service waits again.
-  func pass(_ duration: Duration) async {
-    let end = now + duration
-    while true {
-      while !hasTimer, !hasEnded.value, !signals.contains(where: \.hasWaiters) {
-        await Task.yield()
-      }
-      guard let next = state.value.sleepers.min(by: { $0.due < $1.due }), next.due <= end else {
-        break
-      }
-      state.withLock { $0.now = next.due }
-      wake(next.id)
-    }
-    state.withLock { $0.now = end }
-  }
-}
-
 /// Runs a service while `body` does, and then requires that it ends.
-func running(_ service: any NodeService, on clock: TestClock, _ body: () async throws -> Void)
-  async rethrows
-{
-  try await withThrowingTaskGroup(of: Void.self) { tasks in
-    tasks.addTask {
-      await service.run()
-      clock.hasEnded.replace(by: true)
-    }
-    defer { tasks.cancelAll() }
-    try await body()
-  }
+/// - Parameter signal: one that the service waits for without a time limit.
+func running(
+  _ service: any NodeService, on clock: FakeClock, idleAt signal: VersionSignal? = nil,
+  _ body: () async throws -> Void
+) async {
+  clock.isIdle.replace(by: { $0.hasTimer || $0.hasNoTasks || signal?.hasWaiters == true })
+  let task = clock.start { await service.run() }
+  do { try await body() } catch { Issue.record(error) }
+  task.cancel()
+  _ = await task.result
 }
 
 /// A log of cluster 7 that n1 has formed, to which a test appends.

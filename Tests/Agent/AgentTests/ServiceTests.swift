@@ -1,6 +1,7 @@
 // The services of the agent, each alone on a test clock.
 
 import Basics
+import Fakes
 import NodeKit
 import Testing
 
@@ -39,7 +40,7 @@ struct ServiceTests {
 
   @Test("The service manager gets a line only when it changes")
   func serviceStatus() async {
-    let clock = TestClock()
+    let clock = FakeClock()
     let line = Shared("a")
     let sent = Shared<[String]>([])
     await running(
@@ -47,9 +48,9 @@ struct ServiceTests {
         line: { line.value }, send: { text in sent.withLock { $0.append(text) } }, clock: clock),
       on: clock
     ) {
-      await clock.pass(.seconds(20))
+      try await clock.pass(.seconds(20))
       line.replace(by: "b")
-      await clock.pass(.seconds(20))
+      try await clock.pass(.seconds(20))
       #expect(sent.value == ["STATUS=a", "STATUS=b"])
     }
   }
@@ -79,14 +80,14 @@ struct ServiceTests {
     for (accepted, early, late) in cases {
       let leave = Leave(accepted)
       let changed = VersionSignal()
-      let clock = TestClock(idleAt: changed)
+      let clock = FakeClock()
       await running(
         IntentSettler(intents: leave, changed: changed, clock: clock, logger: quietLogger),
-        on: clock
+        on: clock, idleAt: changed
       ) {
-        await clock.pass(.seconds(14))
+        try await clock.pass(.seconds(14))
         #expect(leave.end.value == early, "\(accepted)")
-        await clock.pass(.seconds(60))
+        try await clock.pass(.seconds(60))
         #expect(leave.end.value == late && clock.hasTimer == (late == nil), "\(accepted)")
       }
     }
@@ -97,7 +98,7 @@ struct ServiceTests {
     let changes = VersionSignal()
     let silence = Shared(Duration.zero)
     let notices = Shared<[UInt64]>([])
-    let clock = TestClock(idleAt: changes)
+    let clock = FakeClock()
     let nodes = TestNodes {
       SelfAnswer(
         standing: .member, cluster: $0.name == "n2" ? "other" : "own",
@@ -112,12 +113,12 @@ struct ServiceTests {
       notify: {
         if case .demoted(let notice) = $0 { notices.withLock { $0.append(notice.workerSince) } }
       }, noteAlerts: { _ in }, clock: clock)
-    await running(check, on: clock) {
-      await clock.pass(.seconds(60))
+    await running(check, on: clock, idleAt: changes) {
+      try await clock.pass(.seconds(60))
       #expect(nodes.requests.value.isEmpty && !clock.hasTimer)
       silence.replace(by: .seconds(5))
       changes.raise()
-      await clock.pass(.seconds(7))
+      try await clock.pass(.seconds(7))
       #expect(notices.value == [9, 9] && nodes.requests.value.count == 4)
     }
   }
@@ -125,7 +126,7 @@ struct ServiceTests {
   @Test(
     "Two agents are found if the old address answers from another start", arguments: [true, false])
   func duplicates(_ areTwo: Bool) async throws {
-    let clock = TestClock()
+    let clock = FakeClock()
     let found = Shared(0)
     let record = TestLog.record(1)
     let old = try #require(Address("10.0.0.9:25000"))
@@ -137,7 +138,7 @@ struct ServiceTests {
       moves: moves, log: TestLog(), client: nodes, found: { _ in found.withLock { $0 += 1 } },
       clock: clock)
     if areTwo {
-      await running(watch, on: clock) { await clock.pass(.seconds(25)) }
+      await running(watch, on: clock) { try await clock.pass(.seconds(25)) }
     } else {
       feed.finish()
       await watch.run()
@@ -152,7 +153,7 @@ struct ServiceTests {
        {"name": "w1", "isControlPlane": false, "address": "10.0.0.2:25000",
         "key": "\(TestLog.record(2).key)"}]}
       """
-    let clock = TestClock()
+    let clock = FakeClock()
     let times = Shared<[UInt64]>([])
     let notifier = PredecessorNotifier(
       predecessor: try JSON.decode(Succession.self, Array(text.utf8)), name: "n1",
@@ -163,7 +164,7 @@ struct ServiceTests {
         return "string"
       }, client: TestNodes { _ in SuccessionAnswer(wantsInvitation: true) }, clock: clock,
       logger: quietLogger)
-    await running(notifier, on: clock) { await clock.pass(.seconds(120)) }
+    await running(notifier, on: clock) { try await clock.pass(.seconds(120)) }
     #expect(times.value == [0, 20, 50, 110])
   }
 
@@ -171,7 +172,7 @@ struct ServiceTests {
   func endpoints() async {
     let announcements = VersionSignal()
     let reports = Shared(0)
-    let clock = TestClock(idleAt: announcements)
+    let clock = FakeClock()
     announcements.raise()
     let reporter = EndpointReporter(
       announcements: announcements, after: 1,
@@ -179,11 +180,11 @@ struct ServiceTests {
         reports.withLock { $0 += 1 }
         return reports.value < 3 ? .unknown(reason: "") : .committed(first: 1, last: 1)
       }, pause: { .seconds(1) }, refusal: "", clock: clock, logger: quietLogger)
-    await running(reporter, on: clock) {
-      await clock.pass(.seconds(10))
+    await running(reporter, on: clock, idleAt: announcements) {
+      try await clock.pass(.seconds(10))
       #expect(reports.value == 0)
       announcements.raise()
-      await clock.pass(.seconds(10))
+      try await clock.pass(.seconds(10))
       #expect(reports.value == 3 && !clock.hasTimer)
     }
   }
@@ -195,7 +196,7 @@ struct ServiceTests {
       func isReady() -> Bool { state.value }
       func close() {}
     }
-    let clock = TestClock()
+    let clock = FakeClock()
     let state = Shared(true)
     let recorded = Shared(true)
     let reports = Shared(0)
@@ -210,17 +211,17 @@ struct ServiceTests {
     await running(watch, on: clock) {
       for isReady in [true, false, true, false, true, false] {
         state.replace(by: isReady)
-        await clock.pass(.seconds(8))
+        try await clock.pass(.seconds(8))
       }
       #expect(reports.value == 0)
-      await clock.pass(.seconds(4))
+      try await clock.pass(.seconds(4))
       #expect(reports.value == 1 && !recorded.value)
     }
   }
 
   @Test("Failing conditions are sent every five seconds, their end once, and else nothing")
   func componentProblems() async {
-    let clock = TestClock()
+    let clock = FakeClock()
     let board = ConditionBoard(clock: clock)
     let nodes = TestNodes { _ in "" }
     let server = TestLog.record(2)
@@ -229,15 +230,15 @@ struct ServiceTests {
       servers: { [NodeAddress("n2", at: server.endpoints.cluster, key: server.key)] },
       client: { nodes }, clock: clock, logger: quietLogger)
     await running(reporter, on: clock) {
-      await clock.pass(.seconds(30))
+      try await clock.pass(.seconds(30))
       #expect(nodes.requests.value.isEmpty)
       board.post(
         [Condition(failing: Alert(.components, text: "it ended", fix: ""))], from: .components)
-      await clock.pass(.seconds(11))
+      try await clock.pass(.seconds(11))
       #expect(
         nodes.requests.value.count == 3)
       board.post([], from: .components)
-      await clock.pass(.seconds(30))
+      try await clock.pass(.seconds(30))
       #expect(nodes.requests.value.count == 4)
     }
   }

@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import Membership
 import Platform
 import Testing
@@ -16,7 +17,7 @@ import Testing
   ) throws -> AdmissionRules {
     let machine = machine ?? agents.newcomer
     var request = machine.joinRequest(as: role, token: agents.invite())
-    var observed = AdmissionRules.Observations(now: agents.calls.wall)
+    var observed = AdmissionRules.Observations(now: agents.calls.clock.wall)
     change(&request, &observed)
     return AdmissionRules(
       candidate: try Candidate(request, key: machine.state.value.key), cluster: agents.log.cluster,

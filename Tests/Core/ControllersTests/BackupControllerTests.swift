@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesClient
 import KubernetesObjects
 import Membership
@@ -45,7 +46,7 @@ extension ControllerCase {
   }
 
   private func pass(_ time: Duration) {
-    bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(time.wholeSeconds) }
+    bench.clock.advanceWall(by: .seconds(time.wholeSeconds))
     bench.clock.advance(by: time)
   }
 

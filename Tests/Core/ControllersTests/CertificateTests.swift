@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import Membership
 import Platform
@@ -49,7 +50,7 @@ extension ControllerBench {
   }
 
   fileprivate func pass(days: Int64) async throws {
-    clock.timeOfDay.replace(by: clock.wall + day * days)
+    clock.setWall(to: clock.wall + day * days)
     clock.advance(by: day * days)
     try await settle()
   }

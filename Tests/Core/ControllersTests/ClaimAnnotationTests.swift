@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesClient
 import KubernetesObjects
 import Membership
@@ -19,7 +20,7 @@ extension ControllerBench {
   }
 
   fileprivate func pass(_ seconds: Int) {
-    clock.timeOfDay.withLock { $0 = $0 + .seconds(seconds) }
+    clock.advanceWall(by: .seconds(seconds))
     clock.advance(by: .seconds(seconds))
   }
 

@@ -1,5 +1,6 @@
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import Platform
 import Testing
 

@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import Platform
 import Testing
@@ -157,7 +158,7 @@ extension ControllerCase {
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     try await bench.settle()
     #expect(!bench.host.errands.value.contains(hook))
-    bench.clock.timeOfDay.withLock { $0 = $0 + Trouble.absenceLimit }
+    bench.clock.advanceWall(by: Trouble.absenceLimit)
     try await bench.wait(for: "the hook") { bench.host.errands.value.contains(hook) }
   }
 

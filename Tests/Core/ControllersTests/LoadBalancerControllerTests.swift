@@ -3,6 +3,7 @@ import ControllerKit
 import ControllerLoop
 import Controllers
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import Membership
 import PlainText
@@ -308,7 +309,7 @@ extension ControllerCase {
       try bench.api.put(slice, with: isReady ? #"{"endpoints": [{"nodeName": "n2"}]}"# : "{}")
       try await bench.settle()
       #expect(bench.addresses("web") == (isReady ? [2] : []))
-      bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(5) }
+      bench.clock.advanceWall(by: .seconds(5))
       #expect(bench.api[Service.self, "a-team/rival"]?.addresses.isEmpty != false)
       try bench.addService("rival", port: 90) { $0.metadata.namespace = "a-team" }
     }

@@ -1,5 +1,5 @@
 import Basics
-import FakeKubernetes
+import Fakes
 import Membership
 import Projections
 import Testing
@@ -10,7 +10,7 @@ import Testing
 @Suite("Pods that wait for the cluster")
 struct PendingPodsTests {
   private let now = Timestamp(milliseconds: 1_800_000_000_000)
-  private let host = FakeHost(clock: ManualClock())
+  private let host = FakeHost(clock: FakeClock(isWallStopped: true))
 
   private func text(
     claim: PersistentVolumeClaim? = nil, age: Int64 = 20, _ change: (inout Pod) -> Void

@@ -1,6 +1,7 @@
 import Basics
 import ControllerKit
 import FakeKubernetes
+import Fakes
 import FoundationEssentials
 import KubernetesObjects
 import Membership
@@ -36,7 +37,7 @@ import Testing
     try bench.api.put(secret)
     try bench.api.put(recorded("Ingress", by: release) as Ingress)
     try bench.api.put(recorded("ConfigMap", by: release) as ConfigMap)
-    bench.clock.timeOfDay.replace(by: issued.start + .seconds(86_400))
+    bench.clock.setWall(to: issued.start + .seconds(86_400))
     bench.start()
     try await bench.wait(for: "the first pass") {
       bench.api[Service.self, "kube-system/muster-acme"] != nil
@@ -44,7 +45,7 @@ import Testing
     try await bench.settle()
     #expect(bench.orders.isEmpty)
 
-    bench.clock.timeOfDay.replace(by: issued.renewal)
+    bench.clock.setWall(to: issued.renewal)
     try await bench.settle()
     try await bench.wait(for: "the renewal") { !bench.orders.isEmpty }
     #expect(bench.orders.map(\.names) == [["site.example.org"]])

@@ -1,5 +1,6 @@
 import Basics
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import Membership
 import Platform

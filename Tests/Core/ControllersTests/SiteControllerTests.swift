@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import PlainText
 import Platform
@@ -85,7 +86,7 @@ extension ControllerCase {
     bench.api.remove(Ingress.self, "shop/site")
     try await bench.wait(for: "the alert") { bench.alerts == ["the Ingress shop/site was deleted"] }
     try await bench.settle()
-    bench.clock.timeOfDay.withLock { $0 = $0 + .seconds(60) }
+    bench.clock.advanceWall(by: .seconds(60))
     #expect(try await bench.alerts(afterMinutes: 1) == [])
     try bench.addSite(isReady: false)
     #expect(try await bench.alerts(afterMinutes: 3).map { $0.contains("no ready pod") } == [true])

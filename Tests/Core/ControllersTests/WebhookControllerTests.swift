@@ -1,6 +1,7 @@
 import Basics
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesClient
 import KubernetesObjects
 import Membership

@@ -2,6 +2,7 @@ import Basics
 import ControllerKit
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesObjects
 import Membership
 import Platform

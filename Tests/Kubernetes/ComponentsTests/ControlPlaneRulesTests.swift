@@ -1,4 +1,5 @@
 import AgentAPI
+import Fakes
 import Membership
 import NodeFiles
 import Platform

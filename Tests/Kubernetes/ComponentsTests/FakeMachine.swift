@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import NodeOptions
 import Platform
@@ -37,9 +38,9 @@ final class FakeMachine: ComponentLauncher, ComponentProbe {
   /// Whether each domain has a wildcard. The name server is silent about the others.
   let wildcards = Shared<[String: Bool]>([:])
   let ownAddresses = Shared<[MachineAddress]>([])
-  private let clock: SteppedClock
+  private let clock: FakeClock
 
-  init(clock: SteppedClock) { self.clock = clock }
+  init(clock: FakeClock) { self.clock = clock }
 
   func starts(of component: Component) -> [Launch] {
     launches.value.filter { $0.plan.component == component }

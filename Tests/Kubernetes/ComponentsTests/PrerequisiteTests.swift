@@ -1,4 +1,5 @@
 import AgentAPI
+import Fakes
 import Membership
 import NodeFiles
 import PodNetwork
@@ -10,7 +11,7 @@ import Testing
 
 @Suite("What the components wait for", .timeLimit(.minutes(5)))
 struct PrerequisiteTests {
-  private let clock = SteppedClock()
+  private let clock = FakeClock.forComponents()
   private let prerequisites = Prerequisites()
   private let changes = VersionSignal()
 

@@ -1,3 +1,4 @@
+import Fakes
 import Foundation
 
 @testable import Distribution

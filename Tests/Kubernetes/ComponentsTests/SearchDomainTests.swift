@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import Platform
 import Testing
@@ -15,7 +16,7 @@ struct SearchDomainTests {
     options edns0
     """
 
-  private let servers = FakeMachine(clock: SteppedClock())
+  private let servers = FakeMachine(clock: FakeClock.forComponents())
 
   private func facts(_ file: String = Self.file) -> MachineFacts {
     var facts = MachineFacts()

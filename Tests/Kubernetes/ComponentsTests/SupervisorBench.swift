@@ -1,12 +1,13 @@
 import Basics
+import Fakes
 import Logging
 import Membership
-import Platform
 import Testing
 
 @testable import AgentAPI
 @testable import Components
 @testable import NodeFiles
+@testable import Platform
 
 let quietLogger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
 
@@ -20,9 +21,16 @@ extension ComponentNode {
   }
 }
 
+extension FakeClock {
+  /// Returns a clock of a machine that has run for a while. Its wall time fits a new CA.
+  static func forComponents() -> FakeClock {
+    FakeClock(now: Instant.zero + .seconds(1000), wall: .now, isWallStopped: true)
+  }
+}
+
 /// A supervisor with real files, and with a fake clock, machine and cluster.
 final class SupervisorBench {
-  let clock = SteppedClock()
+  let clock = FakeClock.forComponents()
   let cluster = FakeCluster()
   let prerequisites = Prerequisites()
   let machine: FakeMachine
@@ -67,7 +75,11 @@ final class SupervisorBench {
       node, directory: directory, prerequisites: prerequisites, host: cluster,
       launcher: machine,
       probe: machine, clock: clock, logger: quietLogger)
-    clock.wakeups.replace(by: prerequisites.wakeups)
+    // The supervisor's rounds are one more task. It keeps its timer for a moment after a wakeup,
+    // so the timers are counted twice.
+    clock.isIdle.replace(by: { [wakeups = prerequisites.wakeups] in
+      $0.allSleep(and: 1) && wakeups.hasWaiters && $0.allSleep(and: 1)
+    })
     if let settings { try await adopt(settings) }
     await supervisor.begin()
     try await clock.pass(seconds: 0)

@@ -1,5 +1,6 @@
 import Basics
 import FakeKubernetes
+import Fakes
 import Foundation
 import KubernetesObjects
 import Membership
@@ -13,7 +14,7 @@ import Testing
 
 @Suite struct ClientTests {
   private let api = FakeAPIServer()
-  private let clock = ManualClock()
+  private let clock = FakeClock(isWallStopped: true)
   private var client: KubernetesClient { KubernetesClient(api) }
 
   @Test("An update keeps the fields that muster does not know, even beside its last own field")

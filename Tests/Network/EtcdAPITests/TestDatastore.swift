@@ -18,7 +18,7 @@ struct DatastoreAPI {}
 
 /// A clock that tests can move ahead. It is slow, so that a busy machine answers all requests in
 /// time.
-final class TestClock: Sendable {
+final class SlowClock: Sendable {
   private let ahead = Mutex(Duration.zero)
 
   func now() -> Instant {
@@ -37,7 +37,7 @@ struct TestHost: Sendable {
 
 /// The datastore of a single node, with its files, which serves clients on a Unix socket.
 final class TestDatastore: Sendable {
-  let clock = TestClock()
+  let clock = SlowClock()
   let node: NIOLoopBound<DatastoreNode>
   private let directory: String
   private let group: MultiThreadedEventLoopGroup

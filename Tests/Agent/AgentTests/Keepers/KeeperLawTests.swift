@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Foundation
 import NodeKit
 import Platform
@@ -94,7 +95,7 @@ struct KeeperLawTests {
 
       func pass(_ pass: inout KeeperPass) async throws {
         pass.again(after: .seconds(1))
-        let isOld = pass.clock.wall > BenchClock.start + .seconds(86_400)
+        let isOld = pass.clock.wall > FakeClock.keepersStart + .seconds(86_400)
         if await (try? LocalMachine.text(of: "/wanted")) == nil || isOld {
           try await LocalMachine.remove("/row")
         }

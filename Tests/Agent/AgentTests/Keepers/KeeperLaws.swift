@@ -1,4 +1,5 @@
 import AgentAPI
+import Fakes
 import Membership
 import NodeKit
 import Platform
@@ -79,7 +80,7 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
       "writes while idle: \($0)"
     }
     for days: Int64 in [400, -400, 0] {
-      machine.clock.error.replace(by: .seconds(days * 86_400))
+      machine.clock.wallShift.replace(by: .seconds(days * 86_400))
       await Self.settle(bench)
       violations += Set(before.keys).subtracting(machine.state.keys).map {
         "deletes after a jump: \($0)"

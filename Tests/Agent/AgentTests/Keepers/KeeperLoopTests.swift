@@ -1,5 +1,5 @@
 import Basics
-import FakeKubernetes
+import Fakes
 import Membership
 import NodeKit
 import Platform
@@ -49,7 +49,7 @@ struct KeeperLoopTests {
 
   @Test("A pass that never ends fails its condition, and holds up no other keeper and no stop")
   func hanging() async throws {
-    let clock = ManualClock()
+    let clock = FakeClock(isWallStopped: true)
     let board = ConditionBoard(clock: clock)
     let signal = VersionSignal()
     let passes = VersionSignal()
@@ -71,7 +71,7 @@ struct KeeperLoopTests {
 
   @Test("The report of a node of release 0.4.0 counts under its kind, for 15 s")
   func reports() throws {
-    let clock = BenchClock()
+    let clock = FakeClock.forKeepers()
     let board = ConditionBoard(clock: clock)
     let sent = #"[{"kind": "kubernetes", "text": "a\u001b", "fix": ""}]"#
     board.note(try JSON.decode([Alert].self, Array(sent.utf8)), from: NodeID(2))

@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Certificates
 import FakeKubernetes
+import Fakes
 import Membership
 import NodeKit
 import Platform
@@ -33,7 +34,7 @@ struct LifeKeeperTests {
   @Test("A failed backup is tried again after growing pauses, and a good one after the period")
   func backups() async throws {
     try await withDataDirectory { settings in
-      let clock = BenchClock()
+      let clock = FakeClock.forKeepers()
       let log = TestLog()
       let changed = VersionSignal()
       let times = Shared<[UInt64]>([])

@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import KubernetesObjects
 import Membership
 import NodeKit
@@ -35,7 +36,7 @@ private final class FakeFirewall: PolicyFirewall {
 
 @Suite(.timeLimit(.minutes(5)))
 struct PolicyKeeperTests {
-  private let clock = BenchClock()
+  private let clock = FakeClock.forKeepers()
   private let firewall = FakeFirewall()
   private let starting = StartingPods()
   /// What the control plane says; nil while it is away.

@@ -1,3 +1,4 @@
+import Fakes
 import NodeFiles
 import NodeKit
 import ObjectHistoryFeature
@@ -26,7 +27,7 @@ struct RetentionTests {
   func week(error: Int64) async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
-      node.machine.clock.error.replace(by: .seconds(error * 86_400))
+      node.machine.clock.wallShift.replace(by: .seconds(error * 86_400))
       for day in 1...7 {
         await KeeperLaws.settle(bench(node), rounds: 25)
         let left = try await trash(node)
@@ -88,7 +89,7 @@ struct RetentionTests {
         return Set(names.filter { $0.hasSuffix(".base") })
       }
       let before = try await live(days: 4)
-      node.machine.clock.error.replace(by: .seconds(400 * 86_400))
+      node.machine.clock.wallShift.replace(by: .seconds(400 * 86_400))
       if restarts { bench = start() }
       let (soon, late) = try await (live(days: 2), live(days: 14))
       #expect(before.count > 1 && before.isSubset(of: soon) && before.isDisjoint(with: late))

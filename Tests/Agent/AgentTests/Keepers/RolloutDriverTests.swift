@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Projections
 import Testing
 
@@ -10,7 +11,7 @@ import Testing
 /// Three nodes with ready API servers, whose answers a test decides.
 private struct RolloutBench {
   let log = TestLog()
-  let clock = BenchClock()
+  let clock = FakeClock.forKeepers()
   let isLogFull = Shared(false)
   /// What the leader did, like `ask n2` and `drain n2`.
   let done = Shared<[String]>([])

@@ -1,10 +1,10 @@
 import Basics
+import Fakes
 import Membership
 import Platform
 
-/// Every call that the fake nodes make, and the one that a test disturbs. It is also their clock,
-/// which jumps to the end of each wait.
-final class Calls: ServiceClock {
+/// Every call that the fake nodes make, and the one that a test disturbs.
+final class Calls: Sendable {
   enum Fault: CaseIterable {
     /// It fails without an effect: once, or each time.
     case fails, keepsFailing
@@ -48,20 +48,11 @@ final class Calls: ServiceClock {
   }
 
   private let state = Shared(State())
-  private let elapsed = Shared(Duration.zero)
-  /// The ids of commands have the real time.
-  private let start = Timestamp.now
+  /// The clock of all nodes. It starts at the real time, which the ids of commands have. As on a
+  /// busy machine, short pauses take longer. That spares the runs most of their polling.
+  let clock = FakeClock(wall: .now, sleep: .leaps(atLeast: .seconds(1.5)))
 
   var made: [Call] { state.value.made }
-  var now: Instant { .zero + elapsed.value }
-  var wall: Timestamp { start + elapsed.value }
-
-  func sleep(_ duration: Duration) async -> Bool {
-    // As on a busy machine, short pauses take longer. That spares the runs most of their polling.
-    elapsed.withLock { $0 += max(duration, .seconds(1.5)) }
-    await Task.yield()
-    return !Task.isCancelled
-  }
 
   /// Records the calls from now on, and disturbs one of them.
   func begin(disturbing disturbance: (call: Call, fault: Fault)?) {
@@ -93,7 +84,7 @@ final class Calls: ServiceClock {
     case .answersLate: _ = try? await effect()
     case .hangs: break
     }
-    _ = await sleep(timeout)
+    _ = await clock.sleep(timeout)
     throw Failure("it did not answer in time", .timedOut)
   }
 

@@ -24,7 +24,7 @@ final class FakeAgents: Sendable {
     machines.replace(by: (1...roles.count + 1).map { FakeNode(number: $0, at: self) })
     let cluster = Self.formed.value[[servers, workers]] ?? form(with: roles)
     Self.formed.withLock { $0[[servers, workers]] = cluster }
-    let log = FakeLog(cluster, clock: calls)
+    let log = FakeLog(cluster, clock: calls.clock)
     for (machine, role) in zip(machines.value, roles) { machine.enter(log, as: role) }
   }
 

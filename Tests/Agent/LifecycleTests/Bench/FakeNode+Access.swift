@@ -2,6 +2,7 @@
 
 import AgentAPI
 import Basics
+import Fakes
 import Membership
 import NodeChanges
 import NodeFiles
@@ -55,7 +56,8 @@ extension FakeNode: JoinAccess {
       datastoreAddress: record.endpoints.datastore?.description,
       apiserverAddress: record.endpoints.apiserver?.description, extraAddresses: [],
       failureDomain: "1", version: record.version, eventFormat: Version.eventFormat,
-      newestEventFormat: Version.newestEventFormat, clock: calls.wall.milliseconds, dryRun: false)
+      newestEventFormat: Version.newestEventFormat, clock: calls.clock.wall.milliseconds,
+      dryRun: false)
   }
 
   func waitForJoinHooks(index: UInt64?, report: @escaping ProgressHandler) async throws {
@@ -79,7 +81,7 @@ extension FakeNode: AdmissionAccess {
         cluster: file.cluster, incarnation: directory.incarnation, index: index, name: name,
         endpoints: directory.endpoints,
         members: directory.peers(without: record.id).compactMap(MemberAddress.init),
-        introductions: [], clock: calls.wall.milliseconds)
+        introductions: [], clock: calls.clock.wall.milliseconds)
     }
   }
 }

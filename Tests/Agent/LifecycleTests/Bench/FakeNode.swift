@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import Logging
 import Membership
 import NodeFiles
@@ -46,10 +47,12 @@ final class FakeNode: ActingNode, IntentStore {
     var file = NodeFile(firstNodeWith: settings)
     file.cluster = ClusterID(UInt64(number)).description
     file.node = NodeID(UInt64(number)).description
-    state = Shared(Self.alone(with: file, settings, clock: agents.calls))
+    state = Shared(Self.alone(with: file, settings, clock: agents.calls.clock))
   }
 
-  private static func alone(with file: NodeFile, _ settings: AgentSettings, clock: Calls) -> State {
+  private static func alone(with file: NodeFile, _ settings: AgentSettings, clock: FakeClock)
+    -> State
+  {
     let key = Digest(secret: file.cluster)
     let first = record(of: file, key: key, as: .controlPlane, settings)
     let log = FakeLog(id: file.clusterID ?? ClusterID(1), first: first, clock: clock)
@@ -131,7 +134,7 @@ final class FakeNode: ActingNode, IntentStore {
 
   var file: NodeFile { state.value.file }
   var key: Digest? { state.value.key }
-  var clock: any ServiceClock { calls }
+  var clock: any ServiceClock { calls.clock }
   var intents: any IntentStore { self }
   var caller: any NodeCaller { self }
 
@@ -172,7 +175,7 @@ final class FakeNode: ActingNode, IntentStore {
   private func carryOut(_ change: NodeChange) throws {
     if case .leave(let intent, let new, _) = change {
       guard intent.cluster == file.cluster else { return }
-      var alone = Self.alone(with: new, settings, clock: calls)
+      var alone = Self.alone(with: new, settings, clock: calls.clock)
       alone.intents[.leave] = state.value.intents[.leave]
       state.replace(by: alone)
       return
@@ -193,7 +196,7 @@ final class FakeNode: ActingNode, IntentStore {
   /// Continues a copy of the log. The followers change to it, and the lost nodes keep the old one.
   private func recover(with envelope: Envelope) {
     guard case .clusterRecovered(let event) = envelope.event else { return }
-    let new = FakeLog(log.cluster, clock: calls)
+    let new = FakeLog(log.cluster, clock: calls.clock)
     new.append(envelope, term: log.cluster.term + 1)
     new.elect(id)
     for survivor in [id] + event.followers {

@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import Membership
 import NodeFiles
 import Platform
@@ -16,7 +17,7 @@ struct FakeReplica: ReplicaAccess {
   var isRunning: Bool { node.log === log && node.file.role == .controlPlane }
   var leader: NodeID? { log.hasQuorum ? log.cluster.leader : nil }
   var appliedIndex: UInt64 { log.cluster.lastIndex }
-  var time: Timestamp { max(node.calls.wall, log.cluster.lastTime) }
+  var time: Timestamp { max(node.calls.clock.wall, log.cluster.lastTime) }
 
   var memberDirectory: MemberDirectory {
     MemberDirectory(cluster: log.cluster.id).updated(with: log.cluster)
@@ -44,7 +45,7 @@ struct FakeReplica: ReplicaAccess {
   }
 
   func waitForEvent(after index: UInt64, timeout: Duration) async {
-    if appliedIndex <= index, !node.advanceRollout() { _ = await node.calls.sleep(timeout) }
+    if appliedIndex <= index, !node.advanceRollout() { _ = await node.calls.clock.sleep(timeout) }
   }
 
   func expectedRefusal(of request: Request) async -> APIError? {

@@ -1,6 +1,7 @@
 import ControllerKit
 import ControllerLoop
 import FakeKubernetes
+import Fakes
 import KubernetesClient
 import KubernetesObjects
 import Logging
@@ -10,7 +11,7 @@ import Projections
 /// One controller in the agent's loop, with a fake API server that has the Nodes n1 to n3.
 final class ControllerBench: Sendable {
   let api = FakeAPIServer()
-  let clock = ManualClock()
+  let clock = FakeClock(isWallStopped: true)
   let host: FakeHost
   let group: ControllerGroup
   let logLines: Shared<[String]>

@@ -1,7 +1,7 @@
 import Basics
 import ControllerKit
 import ControllerLoop
-import FakeKubernetes
+import Fakes
 import Membership
 import Platform
 import Projections
@@ -41,9 +41,9 @@ final class FakeHost: ControllerHost {
   let signals = [VersionSignal()]
   let errands = Shared<[Errand]>([])
   private let shared = Shared(State())
-  private let clock: ManualClock
+  private let clock: FakeClock
 
-  init(clock: ManualClock) { self.clock = clock }
+  init(clock: FakeClock) { self.clock = clock }
 
   /// A change of it wakes the controllers.
   var state: State {

@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Foundation
 import Membership
 import Platform
@@ -25,7 +26,7 @@ final class FakeMachine: MachineAccess {
   private static let noise = "ERROR: ld.so: object 'libx.so' cannot be preloaded: ignored.\n"
 
   let base = NSTemporaryDirectory() + "muster-machine-" + UUID().uuidString
-  let clock = BenchClock()
+  let clock = FakeClock.forKeepers()
   /// What the kernel, containerd and the target have.
   let facts = Shared<[String: String]>([:])
   /// Whether the disk has enough room only with at most one volume in its trash.

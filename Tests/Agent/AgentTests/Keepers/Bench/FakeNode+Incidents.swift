@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import NodeKit
 import Notifications
@@ -45,7 +46,8 @@ extension FakeNode {
 
   /// Makes incident 10 the only one.
   func setIncident(hasEnded: Bool, condition: String = "server") {
-    let trouble = Trouble(.init(condition, of: "n2"), cause: "n2 is off", since: BenchClock.start)
+    let trouble = Trouble(
+      .init(condition, of: "n2"), cause: "n2 is off", since: FakeClock.keepersStart)
     var incident = IncidentNews(id: 10, impact: "none", cause: trouble.cause)
     incident.troubles = [10: trouble.key]
     incident.endIndex = hasEnded ? 20 : nil

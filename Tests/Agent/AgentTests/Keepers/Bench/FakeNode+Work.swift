@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Datastore
 import Distribution
+import Fakes
 import Foundation
 import NodeFiles
 import NodeKit
@@ -91,7 +92,7 @@ extension FakeNode {
   }
 
   private func addVolumes() throws {
-    let now = BenchClock.start.milliseconds / 1000
+    let now = FakeClock.keepersStart.milliseconds / 1000
     // The date in the name of pvc-3 is that of a machine without a clock.
     for volumePath in [
       "pvc-1", "trash/pvc-2.5", "trash/pvc-3.9", "trash/pvc-4.\(now)", "work/left",

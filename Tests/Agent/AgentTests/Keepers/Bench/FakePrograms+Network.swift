@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Foundation
 import Membership
 import Platform

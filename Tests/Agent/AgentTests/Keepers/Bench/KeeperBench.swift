@@ -1,24 +1,17 @@
 import Basics
+import Fakes
 import Membership
 import NodeKit
 import Platform
 import Projections
 
-/// A clock that moves only when a test moves it, or somebody sleeps.
-final class BenchClock: ServiceClock {
-  private let elapsed = Shared(Duration.zero)
-  /// The seconds by which the wall clock is wrong.
-  let error = Shared(Duration.zero)
-  static let start = Timestamp.now
+extension FakeClock {
+  /// The wall time at which the clocks of keepers start.
+  static let keepersStart = Timestamp.now
 
-  var now: Instant { .zero + elapsed.value }
-  var wall: Timestamp { Self.start + .seconds(elapsed.value.wholeSeconds) + error.value }
-
-  func advance(by duration: Duration) { elapsed.withLock { $0 += max(duration, .zero) } }
-
-  func sleep(_ duration: Duration) -> Bool {
-    advance(by: duration)
-    return true
+  /// Returns a clock that moves when a test moves it, or a keeper sleeps.
+  static func forKeepers() -> FakeClock {
+    FakeClock(wall: keepersStart, sleep: .leaps(atLeast: .zero))
   }
 }
 
@@ -35,11 +28,11 @@ final class KeeperBench {
     }
   }
 
-  let clock: BenchClock
+  let clock: FakeClock
   let board: ConditionBoard
   private var slots: [Slot]
 
-  init(_ keepers: [any Keeper], clock: BenchClock = BenchClock()) {
+  init(_ keepers: [any Keeper], clock: FakeClock = .forKeepers()) {
     let board = ConditionBoard(clock: clock)
     self.clock = clock
     self.board = board
