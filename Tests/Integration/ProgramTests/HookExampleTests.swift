@@ -8,7 +8,7 @@ extension Program {
   @Suite("Examples of hooks")
   struct HookExampleTests {
     /// A directory that looks like a machine to the hooks, with fake programs.
-    private struct FakeMachine {
+    private struct HookMachine {
       let directory: URL
       private static let tools = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent()
@@ -94,8 +94,8 @@ extension Program {
       }
     }
 
-    private func withMachine(_ body: (FakeMachine) throws -> Void) throws {
-      let machine = try FakeMachine()
+    private func withMachine(_ body: (HookMachine) throws -> Void) throws {
+      let machine = try HookMachine()
       defer { machine.end() }
       try body(machine)
     }
@@ -106,7 +106,7 @@ extension Program {
     ]
 
     /// Creates the files of a CA like kubeadm's.
-    private func makeCA(_ machine: FakeMachine, _ directory: String) throws {
+    private func makeCA(_ machine: HookMachine, _ directory: String) throws {
       for file in Self.pki { try machine.write("content of \(file)\n", "\(directory)/\(file)") }
       let process = Process()
       process.executableURL = URL(fileURLWithPath: "/usr/bin/openssl")

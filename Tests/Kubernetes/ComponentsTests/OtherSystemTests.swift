@@ -1,3 +1,4 @@
+import Fakes
 import Membership
 import NodeFiles
 import Platform
@@ -26,7 +27,7 @@ final class OtherSystemTests: Sendable {
 
   deinit { try? directory.removeTree(directory.path) }
 
-  private func networkObstacle(on machine: ScriptedMachine, needsIptables: Bool = true) async throws
+  private func networkObstacle(on machine: FakeMachine, needsIptables: Bool = true) async throws
     -> String?
   {
     var plugins = NetworkPlugins()
@@ -38,19 +39,19 @@ final class OtherSystemTests: Sendable {
   }
 
   /// Returns a machine with dnf, on which iptables fails with some words.
-  private func rocky(iptables complaint: String) -> ScriptedMachine {
-    ScriptedMachine(missing: ["apt-get"]) { words, _ in
+  private func rocky(iptables complaint: String, missing: Set<String> = ["apt-get"]) -> FakeMachine
+  {
+    FakeMachine(missing: missing) { words, _ in
       words.contains("iptables") ? ProgramOutput(.exited(4), errors: complaint) : .init(.exited(0))
     }
   }
 
   @Test("Advice names the system's own package manager and packages")
   func packages() async throws {
-    var machine = rocky(iptables: "")
-    machine.missing.formUnion(["ip", "iptables"])
+    var machine = rocky(iptables: "", missing: ["apt-get", "ip", "iptables"])
     #expect(
       try await networkObstacle(on: machine)?.hasSuffix("dnf install iproute iptables-nft") == true)
-    machine.missing.remove("apt-get")
+    machine = rocky(iptables: "", missing: ["ip", "iptables"])
     #expect(
       try await networkObstacle(on: machine)?.hasSuffix("apt-get install iproute2 iptables") == true
     )
@@ -69,7 +70,7 @@ final class OtherSystemTests: Sendable {
       _ = try await networkObstacle(on: rocky(iptables: "out of memory"))
     }
     #expect(words == "iptables: out of memory")
-    #expect(try await networkObstacle(on: ScriptedMachine { _, _ in .init(.exited(0)) }) == nil)
+    #expect(try await networkObstacle(on: FakeMachine { _, _ in .init(.exited(0)) }) == nil)
   }
 
   /// Stands in for a curl that AppArmor keeps from all files, and ends each download after 4,000
@@ -102,7 +103,7 @@ final class OtherSystemTests: Sendable {
       fromDirectory ? mirror : "http://mirror.invalid", into: ProgramStore(directory))
     let ready = source.staging + "/programs"
     try directory.makeDirectory(ready)
-    let machine = ScriptedMachine { words, options in
+    let machine = FakeMachine { words, options in
       #expect(words[0] != "sync")
       let script = ["sh", "-c", Self.confinedCurl, "sh", mirror] + words.dropFirst()
       return await SystemAccess().run(words[0] == "curl" ? script : words, options)
@@ -116,7 +117,7 @@ final class OtherSystemTests: Sendable {
   @Test("A download that cannot be written ends, and names the file")
   func unwritable() async throws {
     let source = try ProgramSource("http://mirror.invalid", into: ProgramStore(directory))
-    let endless = ScriptedMachine { _, options in await SystemAccess().run(["yes"], options) }
+    let endless = FakeMachine { _, options in await SystemAccess().run(["yes"], options) }
     let words = await failure {
       _ = try await endless.use {
         try await source.transfer("runc", to: directory.path + "/no/runc")

@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import NodeFiles
 import Platform
@@ -22,7 +23,7 @@ final class PinnedDigestTests: Sendable {
     var source = try ProgramSource(given, into: ProgramStore(directory))
     source.pinned.digests = digest.map { [file.address: "\($0)"] } ?? [:]
     try directory.makeDirectory(source.staging)
-    let machine = ScriptedMachine { [file, served] words, options in
+    let machine = FakeMachine { [file, served] words, options in
       #expect(!given.isEmpty || words.contains("=https") && words.last?.hasPrefix("https:") == true)
       let text = words.last?.hasSuffix(file.checksum) == true ? "\(served)" : "served"
       return await SystemAccess().run(["printf", text], options)
@@ -51,7 +52,7 @@ final class PinnedDigestTests: Sendable {
       var source = try ProgramSource("", into: ProgramStore(directory))
       source.pinned.patch = patch
       let asked = Shared<[String]>([])
-      let machine = ScriptedMachine { words, _ in
+      let machine = FakeMachine { words, _ in
         asked.withLock { $0.append(words.last ?? "") }
         return ProgramOutput(
           .exited(22), errors: "curl: (22) The requested URL returned error: 404")

@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import Platform
 import Testing
@@ -12,10 +13,10 @@ private func fixture(_ name: String) throws -> String {
   return try #require(try PathReader.text(of: "/\(root)/Fixtures/\(name)"))
 }
 
-extension ScriptedMachine {
+extension FakeMachine {
   /// Answers as in a file of `Fixtures/network-tools`, and fails any other command.
   /// - Parameter changes: other output for some commands.
-  fileprivate init(replaying system: String, changes: [String: String] = [:]) throws {
+  fileprivate convenience init(replaying system: String, changes: [String: String] = [:]) throws {
     var outputs: [String: ProgramOutput] = [:]
     for record in try ("\n" + fixture("network-tools/\(system).txt")).split(separator: "\n$ ") {
       let command = String(record.prefix { $0 != "\n" })
@@ -45,7 +46,7 @@ struct RecordedProgramTests {
       .route(range("10.244.2.0/24"), via: gateway, isTunnel: true),
     ]
     let entries: [NetworkEntry] = [.neighbour(gateway, mac: mac), .forwarding(mac: mac, to: far)]
-    try await ScriptedMachine(replaying: system).use {
+    try await FakeMachine(replaying: system).use {
       let tunnel = try #require(try await KernelNetwork.link(named: NetworkLayout.device))
       #expect(try tunnel.mtu == 1450 && tunnel.hosts == [host("10.244.0.0")])
       #expect(try await KernelNetwork.link(with: host("192.0.2.1"))?.ifname == "eth0")
@@ -67,7 +68,7 @@ struct RecordedProgramTests {
     let changes = [
       "ip -json -4 route show proto 77": other, "nft --json list table inet muster": other,
     ]
-    try await ScriptedMachine(replaying: "debian-sid", changes: changes).use {
+    try await FakeMachine(replaying: "debian-sid", changes: changes).use {
       let routes = await failure { _ = try await KernelNetwork.routes(isIPv6: false) }
       #expect(routes.contains("iproute2-7.3.0") && routes.contains("does not know"))
       #expect(await failure { _ = try await KernelNetwork.table() }.contains("nftables v1.1.7"))
@@ -76,7 +77,7 @@ struct RecordedProgramTests {
 
   @Test("Only runc's own word counts as an empty list of containers")
   func runcList() async throws {
-    let machine = ScriptedMachine { _, _ in ProgramOutput(.exited(0), text: "runc version 9\n") }
+    let machine = FakeMachine { _, _ in ProgramOutput(.exited(0), text: "runc version 9\n") }
     try await machine.use {
       let containers = try await PodCommand.containers(in: "null\n", of: "runc")
       #expect(containers.isEmpty)

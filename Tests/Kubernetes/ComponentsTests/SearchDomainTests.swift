@@ -16,7 +16,7 @@ struct SearchDomainTests {
     options edns0
     """
 
-  private let servers = FakeMachine(clock: FakeClock.forComponents())
+  private let servers = FakeLauncher(clock: FakeClock.forComponents())
 
   private func facts(_ file: String = Self.file) -> MachineFacts {
     var facts = MachineFacts()

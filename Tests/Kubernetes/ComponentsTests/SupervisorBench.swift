@@ -33,11 +33,11 @@ final class SupervisorBench {
   let clock = FakeClock.forComponents()
   let cluster = FakeCluster()
   let prerequisites = Prerequisites()
-  let machine: FakeMachine
+  let machine: FakeLauncher
   var node = ComponentNode.temporary()
   private(set) var supervisor: Supervisor!
 
-  private init() { machine = FakeMachine(clock: clock) }
+  private init() { machine = FakeLauncher(clock: clock) }
 
   /// Runs a test, and then ends its supervisor and deletes its files.
   static func run(_ test: (SupervisorBench) async throws -> Void) async throws {

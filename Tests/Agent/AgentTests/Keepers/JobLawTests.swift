@@ -1,6 +1,7 @@
 import AgentAPI
 import Components
 import Distribution
+import Fakes
 import Foundation
 import NodeKit
 import PlainText

@@ -37,7 +37,7 @@ struct KeeperLawTests {
   }
 
   private static let fullDisk = KeeperLaws(description: "a full disk") { node in
-    node.machine.isCrowded.replace(by: true)
+    node.system.isCrowded.replace(by: true)
     try node.addWork(for: "Storage")
     return Storage(node).keepers(for: .components(node.components))
   }

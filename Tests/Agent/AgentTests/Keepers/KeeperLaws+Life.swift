@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Certificates
 import Distribution
+import Fakes
 import Membership
 import NodeKit
 import Platform

@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import NodeKit
 import Platform
@@ -62,15 +63,15 @@ import Volumes
       addDatastore(to: node)
       await bench.pass(.seconds(6 * 3600 + 300))
       #expect(try numbers(node) == [1, 2])
-      node.machine.isCrowded.replace(by: true)
-      node.machine.freeBytes.replace(by: 1 << 20)
+      node.system.isCrowded.replace(by: true)
+      node.system.freeBytes.replace(by: 1 << 20)
       await bench.pass(.seconds(20))
       #expect(try numbers(node) == [2])
       #expect(bench.alerts == [])
       await bench.pass(.seconds(6 * 3600))
       #expect(try numbers(node) == [2])
       #expect(bench.alerts.map { $0.contains("nearly full") } == [true])
-      node.machine.isCrowded.replace(by: false)
+      node.system.isCrowded.replace(by: false)
       await bench.pass(.seconds(20))
       #expect(try numbers(node) == [2, 3])
       #expect(bench.alerts == [])

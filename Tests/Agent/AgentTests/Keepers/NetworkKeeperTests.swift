@@ -1,4 +1,5 @@
 import AgentAPI
+import Fakes
 import NodeKit
 import NodeOptions
 import Platform

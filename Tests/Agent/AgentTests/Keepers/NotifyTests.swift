@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import Membership
 import NodeKit
 import Notifications

@@ -1,3 +1,4 @@
+import Fakes
 import Membership
 import NodeFiles
 import NodeKit
@@ -21,8 +22,8 @@ struct PersistentCopyTests {
           // The trash waits for a copy that is in use.
           guard try await copies.giveWay() else { return }
           // The kubelet evicts at 5 % of the inodes, and the trash gives way at 7 % of the bytes.
-          if lacksInodes { machine.freeInodes.replace(by: 70_000) }
-          machine.isCrowded.replace(by: !lacksInodes)
+          if lacksInodes { node.system.freeInodes.replace(by: 70_000) }
+          node.system.isCrowded.replace(by: !lacksInodes)
           try await Task.sleep(for: .seconds(3600))
         }
       }
@@ -38,8 +39,8 @@ struct PersistentCopyTests {
       for file in trash + [Self.row] { try machine.write("", to: file) }
       await #expect(throws: Failure.self) {
         try await VolumeDirectories(node.directory).keepingReserve {
-          if lacksInodes { machine.freeInodes.replace(by: 55_000) }
-          machine.isCrowded.replace(by: !lacksInodes)
+          if lacksInodes { node.system.freeInodes.replace(by: 55_000) }
+          node.system.isCrowded.replace(by: !lacksInodes)
           // It stands for a transfer that only its cancellation ends.
           try await Task.sleep(for: .seconds(3600))
         }
@@ -81,7 +82,7 @@ struct PersistentCopyTests {
       let machine = node.machine
       for file in [Self.row, "/data-volumes/pvc-1/row"] { try machine.write("", to: file) }
       for free in [110_000, 90_000] {
-        machine.freeInodes.replace(by: free)
+        node.system.freeInodes.replace(by: free)
         try await PersistentCopies(VolumeDirectories(node.directory)).tidy(at: .now)
         #expect((FileStatus(machine.path(Self.row)) != nil) == (free > 100_000))
       }

@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Membership
 import NodeKit
 import Platform

@@ -40,7 +40,7 @@ struct RetentionTests {
   func fullDisk() async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
-      node.machine.isCrowded.replace(by: true)
+      node.system.isCrowded.replace(by: true)
       let bench = bench(node)
       await bench.pass(.seconds(500))
       #expect(
@@ -60,8 +60,8 @@ struct RetentionTests {
   func firstDay() async throws {
     try await FakeNode.with { node in
       try node.addWork(for: "Storage")
-      node.machine.isCrowded.replace(by: true)
-      node.machine.freeBytes.replace(by: 13 << 19)
+      node.system.isCrowded.replace(by: true)
+      node.system.freeBytes.replace(by: 13 << 19)
       let bench = bench(node)
       await KeeperLaws.settle(bench, rounds: 20)
       #expect(try await trash(node) == ["pvc-3", "pvc-4"])

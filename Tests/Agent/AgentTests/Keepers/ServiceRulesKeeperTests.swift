@@ -1,3 +1,4 @@
+import Fakes
 import Platform
 import Projections
 import Testing

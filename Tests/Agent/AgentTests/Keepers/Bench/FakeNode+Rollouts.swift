@@ -1,5 +1,6 @@
 import AgentAPI
 import Basics
+import Fakes
 import Platform
 import Projections
 

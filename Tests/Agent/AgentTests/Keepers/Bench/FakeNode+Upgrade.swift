@@ -1,4 +1,5 @@
 import Basics
+import Fakes
 import Platform
 
 @testable import Distribution

@@ -104,7 +104,7 @@ extension FakeNode {
       #"{"\#(directory.volumes)/trash/pvc-2.5": 604800}"#, to: "/data/trash-ages.json")
     try machine.write("", to: directory.restoredVolumes)
     // On a full disk, two keepers would delete it, and one would cover for the other.
-    if !machine.isCrowded.value {
+    if !system.isCrowded.value {
       try machine.write("", to: "/data-volumes/copies/pvc-9/pvc-9/row")
     }
   }

@@ -2,6 +2,7 @@ import AgentAPI
 import Basics
 import Datastore
 import FakeKubernetes
+import Fakes
 import KubernetesClient
 import Logging
 import NIOCore
@@ -18,7 +19,8 @@ import Platform
 final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   static let freezer = "/sys/fs/cgroup/freezer/kubepods/pod1/freezer.state"
 
-  let machine = FakeMachine()
+  let system = KeeperSystem()
+  let machine: FakeMachine
   let settings: AgentSettings
   let components: FakeComponents
   let file = NodeFile(
@@ -41,10 +43,11 @@ final class FakeNode: NodeAccess, WorkerAccess, ControlPlaneAccess {
   /// Runs `body` with a node whose machine takes all calls.
   static func with<Value>(_ body: (FakeNode) async throws -> Value) async throws -> Value {
     let node = try FakeNode()
-    return try await LocalMachine.$access.withValue(node.machine) { try await body(node) }
+    return try await node.machine.use { try await body(node) }
   }
 
   private init() throws {
+    machine = FakeMachine(system, hasOwnFiles: true, clock: .forKeepers())
     settings = try AgentTests.settings(in: machine.base + "/data")
     try machine.write("", to: "/data/bin/containerd")
     try machine.write(OwnRuntime.pauseImage, to: "/pause.tar")

@@ -1,3 +1,4 @@
+import Fakes
 import Foundation
 import Membership
 import PlainText

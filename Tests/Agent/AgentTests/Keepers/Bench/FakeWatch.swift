@@ -1,3 +1,4 @@
+import Fakes
 import KubernetesClient
 import KubernetesObjects
 import Platform

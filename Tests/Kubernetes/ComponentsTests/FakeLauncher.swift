@@ -8,7 +8,7 @@ import Transport
 @testable import Components
 
 /// Processes that exist only as values. A program is a file with its release in it.
-final class FakeMachine: ComponentLauncher, ComponentProbe {
+final class FakeLauncher: ComponentLauncher, ComponentProbe {
   struct Launch {
     let process: ComponentProcess
     let plan: ComponentPlan
