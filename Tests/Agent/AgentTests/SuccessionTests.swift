@@ -50,7 +50,7 @@ struct SuccessionProofTests {
 }
 
 @Suite("Invitations to a worker that does not join the new cluster")
-struct InvitationTests {
+struct SuccessionInvitationTests {
   @Test("continue at increasing intervals")
   func backoff() {
     var state = SuccessionState()

@@ -26,12 +26,12 @@ import Testing
     return { try await JoinOperation(agents.newcomer).join(join) }
   }
 
-  private static func leave(_ node: FakeNode, isLocal: Bool = false) -> ActLaws.Command {
+  private static func leave(_ node: FakeAgent, isLocal: Bool = false) -> ActLaws.Command {
     let leave = LocalLeave(local: isLocal, timeoutSeconds: 10)
     return { try await LeaveOperation(node) { _ in }.leave(leave, actor: "root") }
   }
 
-  private static func remove(_ name: String, on node: FakeNode) -> ActLaws.Command {
+  private static func remove(_ name: String, on node: FakeAgent) -> ActLaws.Command {
     {
       let removal = RemovalRequest(
         command: CommandID.generate().description, target: name, force: true, reason: "sold")
@@ -39,7 +39,7 @@ import Testing
     }
   }
 
-  private static func make(_ name: String, _ role: RequestedRole, on node: FakeNode)
+  private static func make(_ name: String, _ role: RequestedRole, on node: FakeAgent)
     -> ActLaws.Command
   {
     {
@@ -50,13 +50,13 @@ import Testing
     }
   }
 
-  private static func recover(on node: FakeNode) async throws -> ActLaws.Command {
+  private static func recover(on node: FakeAgent) async throws -> ActLaws.Command {
     let seen = try await RecoverOperation(node).plan().rows
     let recovery = LocalRecovery(nodes: seen, acceptsLoss: false, reason: "")
     return { try await RecoverOperation(node).recover(recovery, actor: "root") }
   }
 
-  private static func giveOnlyImage(to node: FakeNode) {
+  private static func giveOnlyImage(to node: FakeAgent) {
     node.state.withLock { $0.images = [image] }
   }
 
@@ -163,7 +163,7 @@ import Testing
 
   static let rollouts = [
     ActLaws(description: "a setting is rolled out", workers: 1) { agents in
-      let plan = RolloutPlan(changing: [Setting(FakeNode.flag, "200")])
+      let plan = RolloutPlan(changing: [Setting(FakeAgent.flag, "200")])
       let request = RolloutRequest(.begin(plan, isDryRun: false))
       return { try await RolloutOperation(agents[1]).run(request, actor: "root") }
     }

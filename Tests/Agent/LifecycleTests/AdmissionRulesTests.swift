@@ -12,7 +12,7 @@ import Testing
 
   /// Returns the rules for a request with a valid invitation, which `change` can spoil.
   private func rules(
-    for machine: FakeNode? = nil, as role: NodeRole = .controlPlane,
+    for machine: FakeAgent? = nil, as role: NodeRole = .controlPlane,
     _ change: (inout JoinRequest, inout AdmissionRules.Observations) -> Void = { _, _ in }
   ) throws -> AdmissionRules {
     let machine = machine ?? agents.newcomer

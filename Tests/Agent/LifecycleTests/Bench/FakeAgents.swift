@@ -11,7 +11,7 @@ import Platform
 /// Some machines on one network. The first ones form a cluster that runs Kubernetes, led by n1.
 final class FakeAgents: Sendable {
   let calls = Calls()
-  private let machines = Shared<[FakeNode]>([])
+  private let machines = Shared<[FakeAgent]>([])
 
   /// Forming a cluster costs more than most acts do, so each size is formed once.
   private static let formed = Shared<[[Int]: Cluster]>([:])
@@ -21,7 +21,7 @@ final class FakeAgents: Sendable {
     let roles =
       Array(repeating: NodeRole.controlPlane, count: servers)
       + Array(repeating: .worker, count: workers)
-    machines.replace(by: (1...roles.count + 1).map { FakeNode(number: $0, at: self) })
+    machines.replace(by: (1...roles.count + 1).map { FakeAgent(number: $0, at: self) })
     let cluster = Self.formed.value[[servers, workers]] ?? form(with: roles)
     Self.formed.withLock { $0[[servers, workers]] = cluster }
     let log = FakeLog(cluster, clock: calls.clock)
@@ -39,13 +39,13 @@ final class FakeAgents: Sendable {
   }
 
   /// The machine with that number, from 1 on.
-  subscript(number: Int) -> FakeNode { machines.value[number - 1] }
+  subscript(number: Int) -> FakeAgent { machines.value[number - 1] }
 
-  var newcomer: FakeNode { self[machines.value.count] }
+  var newcomer: FakeAgent { self[machines.value.count] }
   /// The log that n1 has.
   var log: FakeLog { self[1].log }
 
-  func machine(at address: Address) throws -> FakeNode {
+  func machine(at address: Address) throws -> FakeAgent {
     guard let machine = machines.value.first(where: { $0.settings.address == address.host }),
       machine.state.value.isOn
     else { throw Failure("cannot connect to \(address)", .unreachable) }
@@ -72,7 +72,7 @@ final class FakeAgents: Sendable {
   }
 
   /// Returns what `muster add-node` prints on a server.
-  func connectionString(at server: FakeNode) -> String {
+  func connectionString(at server: FakeAgent) -> String {
     "\(server.settings.clusterAddress)/\(invite(to: server.log))/\(server.certificateCheck)"
   }
 

@@ -11,7 +11,7 @@ import Schema
 
 /// A control-plane node's view of a `FakeLog`, which never lags.
 struct FakeReplica: ReplicaAccess {
-  let node: FakeNode
+  let node: FakeAgent
   let log: FakeLog
 
   var isRunning: Bool { node.log === log && node.file.role == .controlPlane }
@@ -61,7 +61,7 @@ struct FakeReplica: ReplicaAccess {
 }
 
 struct FakeWorker: WorkerLink {
-  let node: FakeNode
+  let node: FakeAgent
 
   var endpoints: EndpointsAnswer { EndpointsAnswer(node.log.cluster) }
 
@@ -75,7 +75,7 @@ struct FakeWorker: WorkerLink {
 }
 
 extension FakeLog {
-  func membership(of node: FakeNode) -> SelfAnswer {
+  func membership(of node: FakeAgent) -> SelfAnswer {
     let state: SelfAnswer.MembershipState? = cluster.node(node.id).map {
       $0.isActive ? .member : .departed
     }
@@ -83,7 +83,7 @@ extension FakeLog {
   }
 }
 
-extension FakeNode {
+extension FakeAgent {
   func askLeader(_ request: Request, timeout: Duration) async throws -> RequestOutcome {
     try await calls.remote("\(name) asks the leader", timeout: timeout) {
       defer { agents.followLog() }

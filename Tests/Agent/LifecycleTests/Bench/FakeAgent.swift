@@ -11,7 +11,7 @@ import Platform
 @testable import NodeOptions
 
 /// A node without a process, a disk or a network. Whatever could fail goes through `Calls`.
-final class FakeNode: ActingNode, IntentStore {
+final class FakeAgent: ActingNode, IntentStore {
   struct State {
     var file: NodeFile
     var key: Digest
@@ -121,7 +121,7 @@ final class FakeNode: ActingNode, IntentStore {
     var facts = ["\(name) is a \(state.file.role) among \(members.sorted())"]
     facts += cluster.tokens.filter { $0.actor == "root" }.map { _ in "has an invitation of root" }
     if cluster.recovery != nil { facts.append("was recovered") }
-    facts += cluster.setup[FakeNode.flag].map { ["flag \($0)"] } ?? []
+    facts += cluster.setup[FakeAgent.flag].map { ["flag \($0)"] } ?? []
     facts += state.intents.keys.map { "has \($0.noun) pending" }.sorted()
     if cluster.node(id)?.isActive == true {
       if state.isCordoned { facts.append("is cordoned") }

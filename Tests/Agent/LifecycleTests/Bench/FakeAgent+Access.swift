@@ -14,11 +14,11 @@ import Schema
 
 @testable import Lifecycle
 
-extension FakeNode: InvitationAccess {
+extension FakeAgent: InvitationAccess {
   var certificateCheck: String { String(repeating: "0123456789abcdef", count: 2) }
 }
 
-extension FakeNode: JoinAccess {
+extension FakeAgent: JoinAccess {
   var ownHosts: [Host] { [settings.address] }
   var runsComponents: Bool { true }
 
@@ -65,7 +65,7 @@ extension FakeNode: JoinAccess {
   }
 }
 
-extension FakeNode: AdmissionAccess {
+extension FakeAgent: AdmissionAccess {
   func isRunning(_ key: Digest, at address: Address) async -> Bool {
     (try? await probe(key, at: address)) != nil
   }
@@ -86,7 +86,7 @@ extension FakeNode: AdmissionAccess {
   }
 }
 
-extension FakeNode: LeaveAccess {
+extension FakeAgent: LeaveAccess {
   var hasCAKey: Bool { true }
   var hasRemovedPods: Bool { true }
   var hasVolumes: Bool { false }
@@ -142,7 +142,7 @@ extension FakeNode: LeaveAccess {
   }
 }
 
-extension FakeNode: RoleAccess {
+extension FakeAgent: RoleAccess {
   func roleAnswer() -> RoleAnswer {
     RoleAnswer(
       node: file.node, role: file.role.rawValue, version: Version.program,
@@ -158,7 +158,7 @@ extension FakeNode: RoleAccess {
   }
 }
 
-extension FakeNode: RecoveryAccess {
+extension FakeAgent: RecoveryAccess {
   var hasEnded: Bool { false }
 
   func tail() async throws -> Cluster { try calls.local("\(name) reads its log") { log.cluster } }
@@ -176,7 +176,7 @@ extension FakeNode: RecoveryAccess {
   func spaceProblem() -> String? { nil }
 }
 
-extension FakeNode: RolloutAccess {
+extension FakeAgent: RolloutAccess {
   /// The setting that the tests change.
   static let flag = "kubelet.max-pods"
 

@@ -8,7 +8,7 @@ import Platform
 
 @testable import Lifecycle
 
-extension FakeNode: NodeCaller {
+extension FakeAgent: NodeCaller {
   func send(_ route: Route<some Any, some Any>, to node: NodeAddress, timeout: Duration)
     async throws -> [UInt8]
   {
@@ -31,7 +31,7 @@ extension FakeNode: NodeCaller {
     }
   }
 
-  private func serve(_ path: String, _ query: Query, _ body: [UInt8], from client: FakeNode)
+  private func serve(_ path: String, _ query: Query, _ body: [UInt8], from client: FakeAgent)
     async throws -> [UInt8]
   {
     switch path {
