@@ -3,275 +3,302 @@ import Raft
 /// A randomized test of a Raft group, decided by one seed. Disks are slow, nodes crash, the
 /// configuration changes, and messages are lost, duplicated and delayed.
 ///
-/// After every event it checks Raft's invariants (Raft paper, figure 3) against one list of all
-/// entries that were ever committed.
-struct RandomizedCluster {
-  struct InvariantViolation: Error, CustomStringConvertible {
-    var description: String
+/// After every input it checks Raft's invariants (Raft paper, figure 3) against one list of all
+/// entries that were ever committed. SimulationTests link to its files, to search many seeds with
+/// optimisation.
+final class RandomizedCluster {
+  /// Functions that plant a bug in the cores, before and after they receive a message.
+  struct PlantedBug: Sendable {
+    var before: (@Sendable (Message, inout Machine) -> Message?)?
+    var after: (@Sendable (Message, inout Machine) -> Void)?
   }
 
-  private var group: Group
+  /// One start of a node. A crash leaves only its store.
+  final class Node {
+    let id: PeerID
+    let store: Store
+    var machine: Machine
+    var isUp = true
+    var jobs: [AppendJob] = []
+    var toApply: [Entry] = []
+    /// The index up to which its log was compared with `committed`.
+    var checkedIndex: Index = 0
+    /// The last term in which it was seen to lead.
+    var ledTerm: Term?
+
+    init(_ options: Machine.Options, _ store: Store, at time: Time) {
+      let saved = store.current
+      id = options.id
+      self.store = store
+      machine = Machine(
+        options: options, configuration: saved.configuration, hardState: saved.hardState,
+        applied: saved.applied, log: store,
+        payload: { _, term, index, _ in [UInt8(term & 255), UInt8(index & 255)] }, at: time)
+    }
+  }
+
+  let profile: Profile
+  private let bug: PlantedBug
+  private let totalWeight: Int
   private var random: SplitMix64
-  private var partition: Set<PeerID> = []
-  /// The leader of each term.
-  private var leaders: [Term: PeerID] = [:]
+  private var serial: UInt64 = 0
+  var now: UInt64 = 1
+  private(set) var nodes: [Node] = []
+
+  var inFlight: [Message] = []
+  /// Messages that arrive very late.
+  var stragglers: [Message] = []
+  var partition: Set<PeerID> = []
+
   /// All entries that were ever committed, in order.
-  private(set) var committedEntries: [Entry] = []
-  /// The index up to which each node's log was compared with `committedEntries`.
-  private var checkedIndexes: [PeerID: Index] = [:]
-  private var applied: [PeerID: Index] = [:]
-  private var serial = 0
-  /// Whether leaders may remove themselves. The group may then wait for a leader that left (etcd
-  /// issue 10563), which hosts avoid by a leadership transfer. Safety must hold all the same.
-  let removesLeaders: Bool
-  /// The number of events of each kind.
+  var committed: [Entry] = []
+  /// The leader of each term.
+  var leaders: [Term: PeerID] = [:]
+  /// For the context of each read, how many entries were committed when it began.
+  var reads: [UInt64: Int] = [:]
+  /// The first broken invariant, in words.
+  var violation: String?
+  /// The number of events of some kinds.
   private(set) var eventCounts: [String: Int] = [:]
 
-  init(seed: UInt64) {
+  init(_ profile: Profile, seed: UInt64, bug: PlantedBug = PlantedBug()) {
+    self.profile = profile
+    self.bug = bug
+    totalWeight = profile.weights.reduce(0) { $0 + $1.weight }
     random = SplitMix64(seed: seed)
-    removesLeaders = seed.isMultiple(of: 4)
-    let voters: [PeerID] = [[1], [1, 2, 3], [1, 2, 3, 4, 5]].randomElement(using: &random) ?? [1]
-    let start = Configuration(voters: voters)
-    group = Group(voters: [])
-    var dice = random
-    let maxMessage = [1, 40, 1 << 20].randomElement(using: &dice) ?? 1
-    let maxInflight = [1, 3, 64].randomElement(using: &dice) ?? 1
-    let maxCommitted = [1, 60, 1 << 20].randomElement(using: &dice) ?? 1
-    let preVote = Bool.random(using: &dice)
-    for id in 1...6 as ClosedRange<PeerID> {
-      group.add(id, start) {
-        $0.seed = seed &* 31 &+ id
-        $0.maxMessageBytes = maxMessage
-        $0.maxInflightMessages = maxInflight
-        $0.maxCommittedBytes = maxCommitted
-        $0.preVote = preVote
-        $0.forgottenLeaderDelay = preVote ? 3 : nil
-      }
-    }
-    random = dice
+    let configuration = Configuration(voters: Array(1...profile.voters))
+    for id in 1...profile.nodes { nodes.append(makeNode(id, Store(configuration))) }
+    for node in nodes { settle(node) }
   }
 
-  private mutating func chance(_ percent: Int) -> Bool {
-    Int.random(in: 0..<100, using: &random) < percent
+  subscript(id: PeerID) -> Node { nodes[Int(id) - 1] }
+  var leadingNodes: [Node] { nodes.filter { $0.isUp && $0.machine.role == .leader } }
+  private var time: Time { Time(monotonic: now, stamp: 0) }
+
+  private func below(_ bound: Int) -> Int {
+    Int(random.next().multipliedFullWidth(by: UInt64(bound)).high)
   }
-
-  private mutating func randomNode() -> PeerID { PeerID.random(in: 1...6, using: &random) }
-
-  private mutating func count(_ what: String) { eventCounts[what, default: 0] += 1 }
+  private func chance(_ percent: Int) -> Bool { below(100) < percent }
+  private func pick<Element>(_ all: [Element]) -> Element? {
+    all.isEmpty ? nil : all[below(all.count)]
+  }
+  func randomNode() -> Node { nodes[below(nodes.count)] }
+  func count(_ what: String) { eventCounts[what, default: 0] += 1 }
 
   // MARK: Events
 
-  /// Runs one random event, then checks all invariants.
-  mutating func runRandomEvent() throws {
-    let id = randomNode()
-    switch Int.random(in: 0..<1_000, using: &random) {
-    case 0..<300: try deliver()
-    case 300..<520: group.inFlight += group[id].collectEffects()
-    case 520..<660 where !group[id].jobs.isEmpty:
-      group.inFlight += try group[id].write(at: group.now)
-    case 660..<720: try group[id].apply(at: group.now)
-    case 720..<800:
-      group.now += 1
-      for node in group.nodes.keys.sorted() { try step(node, .tick) }
-    case 800..<860: try propose(group.leaders.randomElement(using: &random) ?? id)
-    case 860..<900: try proposeChange()
-    case 900..<908:
-      group[id].restart(at: group.now)
-      checkedIndexes[id] = nil
-      count("crash")
-    case 908..<914: partition = chance(50) ? [] : [randomNode(), randomNode()]
-    case 914..<925:
-      if let target = group[id].machine.configuration.voters.randomElement(using: &random) {
-        try step(id, .transferLeader(to: target))
+  /// Runs random events, but none after a violation.
+  func run(events: Int) {
+    for _ in 0..<events where violation == nil {
+      now += UInt64(below(Int(profile.pace)))
+      var draw = below(totalWeight)
+      var position = 0
+      while draw >= profile.weights[position].weight {
+        draw -= profile.weights[position].weight
+        position += 1
       }
-    case 925..<935: try step(id, .forgetLeader)
-    case 935..<950: try step(id, .unreachable(randomNode()))
-    case 950..<953: compact(id)
-    default: try step(id, .readIndex(context: UInt64(serial)))
+      run(profile.weights[position].event, at: randomNode())
     }
-    try checkInvariants()
   }
 
-  private mutating func step(_ id: PeerID, _ input: Input) throws {
-    do { try group.step(id, input) } catch is Rejection { count("refused") }
+  private func run(_ event: Event, at node: Node) {
+    switch event {
+    case .deliver: if inFlight.isEmpty { tick(node) } else { deliverRandomMessage() }
+    case .deliverStraggler:
+      if !stragglers.isEmpty { deliver(stragglers.remove(at: below(stragglers.count))) }
+    case .partition: partition = chance(50) ? [] : [node.id, randomNode().id]
+    case .breakLink:
+      let other = randomNode()
+      inFlight.removeAll { $0.from == node.id && $0.to == other.id }
+      step(other, .forgetLeader)
+      step(node, .unreachable(other.id))
+    case .takeEffects: takeEffects(node)
+    case .write: write(node)
+    case .apply: apply(node)
+    case .compact: compact(node)
+    case .tick: tick(node)
+    case .tickAll:
+      now += Self.heartbeat
+      for node in nodes { step(node, .tick) }
+    case .leap: now += UInt64(below(Int(2 * Self.electionTimeout)))
+    case .propose: propose(to: node)
+    case .proposeToLeader: propose(to: pick(leadingNodes) ?? node)
+    case .proposeChange: proposeChange()
+    case .read, .repeatRead:
+      if event == .read { serial += 1 }
+      if reads[serial] == nil { reads[serial] = committed.count }
+      step(node, .readIndex(context: serial))
+    case .transferLeader:
+      guard let target = pick(Array(node.machine.configuration.voters)) else { return }
+      step(node, .transferLeader(to: target))
+    case .forgetLeader: step(node, .forgetLeader)
+    case .unreachable: step(node, .unreachable(randomNode().id))
+    case .crash: crash(node)
+    case .start: start(node.id)
+    case .restart:
+      crash(node)
+      start(node.id)
+    }
   }
 
-  private mutating func deliver() throws {
-    guard !group.inFlight.isEmpty else { return }
-    // Messages arrive mostly in order, but sometimes late, twice or never.
-    let position = chance(80) ? 0 : Int.random(in: 0..<group.inFlight.count, using: &random)
-    let message = group.inFlight[position]
-    if !chance(3) { group.inFlight.remove(at: position) }
-    if chance(5) || partition.contains(message.from) != partition.contains(message.to) { return }
-    try step(message.to, .receive(message))
-    group.inFlight.removeFirst(max(0, group.inFlight.count - 300))
-  }
-
-  private mutating func propose(_ id: PeerID) throws {
+  /// Proposes a new entry. Returns its index, unless the node refuses it.
+  @discardableResult
+  func propose(to node: Node) -> Index? {
     serial += 1
-    do { try group.propose(id, "\(serial)") } catch is Rejection { count("refused") }
+    return propose(Entry(payload: [UInt8(serial & 255), UInt8(serial >> 8 & 255)]), to: node)
   }
 
-  private mutating func proposeChange() throws {
-    guard let id = group.leaders.randomElement(using: &random) else { return }
+  private func propose(_ entry: Entry, to node: Node) -> Index? {
+    guard node.isUp else { return nil }
+    let index = try? node.machine.propose([entry], at: time).lowerBound
+    if index == nil { count("refused") }
+    settle(node)
+    return index
+  }
+
+  private func proposeChange() {
+    guard let leader = pick(leadingNodes) else { return }
     let transitions: [ConfigurationChange.Transition] = [
       .automatic, .automatic, .jointImplicit, .jointExplicit,
     ]
-    var change = ConfigurationChange(
-      transition: transitions.randomElement(using: &random) ?? .automatic)
-    for _ in 0..<Int.random(in: 0...3, using: &random) {
-      let peer = randomNode()
-      if peer == id && !removesLeaders { continue }
+    var change = ConfigurationChange(transition: pick(transitions) ?? .automatic)
+    for _ in 0..<below(4) {
+      let peer = randomNode().id
+      if peer == leader.id && !profile.removesLeaders { continue }
       let steps: [ConfigurationChange.Step] = [.addVoter(peer), .addLearner(peer), .remove(peer)]
-      if let step = steps.randomElement(using: &random) { change.steps.append(step) }
+      if let step = pick(steps) { change.steps.append(step) }
     }
+    if propose(Entry(kind: .change, change: change), to: leader) != nil { count("change") }
+  }
+
+  // MARK: The network
+
+  private func post(_ messages: [Message]) {
+    for message in messages {
+      if chance(3) { stragglers.append(message) } else { inFlight.append(message) }
+    }
+  }
+
+  private func deliverRandomMessage() {
+    let position = chance(profile.inOrder) ? 0 : below(inFlight.count)
+    let message = chance(4) ? inFlight[position] : inFlight.remove(at: position)
+    if chance(profile.loss) { report(message, isLost: true) } else { deliver(message) }
+    // Only a lazy host lets its queue overflow, as it need not report the losses.
+    if !profile.hasPromptHosts { inFlight.removeFirst(max(0, inFlight.count - 300)) }
+  }
+
+  func deliver(_ sent: Message) {
+    let node = self[sent.to]
+    let isCut = !partition.isEmpty && partition.contains(sent.from) != partition.contains(sent.to)
+    report(sent, isLost: isCut || !node.isUp)
+    guard node.isUp, !isCut else { return }
+    guard let message = bug.before.map({ $0(sent, &node.machine) }) ?? sent else { return }
+    do { try node.machine.step(.receive(message), at: time) } catch { count("refused") }
+    bug.after?(message, &node.machine)
+    settle(node)
+  }
+
+  private func report(_ message: Message, isLost: Bool) {
+    guard profile.hasPromptHosts, case .snapshot = message.body else { return }
+    step(self[message.from], .snapshotReported(message.to, failed: isLost))
+  }
+
+  // MARK: The hosts
+
+  private func makeNode(_ id: PeerID, _ store: Store) -> Node {
+    var options = Machine.Options(id: id, seed: random.next())
+    options.electionTimeout = Self.electionTimeout
+    options.heartbeatInterval = Self.heartbeat
+    profile.adjust(&options)
+    return Node(options, store, at: time)
+  }
+
+  func start(_ id: PeerID) {
+    guard !self[id].isUp else { return }
+    nodes[Int(id) - 1] = makeNode(id, self[id].store)
+    settle(self[id])
+  }
+
+  func crash(_ node: Node) {
+    if node.isUp { count("crash") }
+    node.isUp = false
+    node.jobs = []
+    node.toApply = []
+  }
+
+  func step(_ node: Node, _ input: Input) {
+    guard node.isUp else { return }
+    do { try node.machine.step(input, at: time) } catch { count("refused") }
+    settle(node)
+  }
+
+  func tick(_ node: Node) { if node.machine.deadline <= now { step(node, .tick) } }
+
+  /// Checks a node after an input, and lets a prompt host do its work.
+  private func settle(_ node: Node) {
+    checkInvariants(node)
+    while profile.hasPromptHosts, node.machine.hasEffects, violation == nil {
+      takeEffects(node)
+      apply(node)
+    }
+  }
+
+  func takeEffects(_ node: Node) {
+    guard node.isUp else { return }
+    let effects = node.machine.takeEffects()
+    if let reason = effects.halt { return fail("\(node.id) halts: \(reason)") }
+    post(effects.messages)
+    if let job = effects.append {
+      node.jobs.append(job)
+      if job.snapshot != nil { node.toApply = [] }
+    }
+    node.toApply += effects.committed
+    for read in effects.reads { check(read, at: node) }
+    if !profile.hasPromptHosts { checkInvariants(node) }
+  }
+
+  /// Makes the oldest job durable.
+  func write(_ node: Node) {
+    guard !node.jobs.isEmpty else { return }
+    let job = node.jobs.removeFirst()
+    node.store.write(job)
+    post(job.released)
+    do { try node.machine.step(.appended(job.ack), at: time) } catch {
+      fail("\(node.id) refuses a finished write: \(error)")
+    }
+    settle(node)
+  }
+
+  func apply(_ node: Node) {
+    guard !node.toApply.isEmpty else { return }
     do {
-      try group.propose(id, change)
-      count("change")
-    } catch is Rejection { count("refused") }
+      for entry in node.toApply {
+        record(entry, by: node, "applies")
+        if let change = entry.change {
+          let configuration = try node.machine.apply(change)
+          node.store.update { $0.configuration = configuration }
+        }
+        if !profile.hasPromptHosts { node.store.update { $0.applied = entry.index } }
+        try node.machine.step(.applied(entry.index), at: time)
+      }
+    } catch { fail("\(node.id) refuses an applied entry: \(error)") }
+    node.toApply = []
+    checkInvariants(node)
   }
 
-  /// Drops the applied part of a log, so that others may need a snapshot.
-  private mutating func compact(_ id: PeerID) {
-    group[id].store.update { content in
-      guard content.applied > content.baseIndex else { return }
-      let dropped = Int(content.applied - content.baseIndex)
-      content.baseTerm = content.entries[dropped - 1].term
-      content.entries.removeFirst(dropped)
-      content.baseIndex = content.applied
-    }
+  /// Drops most of the applied part of a log, so that others may need a snapshot.
+  private func compact(_ node: Node) {
+    guard node.isUp else { return }
+    let applied = profile.hasPromptHosts ? node.machine.appliedIndex : node.store.current.applied
+    let index = applied - min(applied, Index(below(3)))
     count("compaction")
-  }
-
-  // MARK: Invariants
-
-  private mutating func checkInvariants() throws {
-    for (id, node) in group.nodes {
-      let machine = node.machine
-      if let reason = machine.halted {
-        throw InvariantViolation(description: "\(id) halted: \(reason)")
-      }
-      if machine.role == .leader {
-        if let other = leaders[machine.term], other != id {
-          throw InvariantViolation(description: "\(other) and \(id) both lead term \(machine.term)")
-        }
-        if leaders[machine.term] == nil { count("leader") }
-        leaders[machine.term] = id
-      }
-      try checkCommitted(id, machine)
-      let position = machine.appliedIndex
-      guard position <= machine.commitIndex, machine.commitIndex <= machine.lastIndex else {
-        throw InvariantViolation(
-          description: "\(id): applied \(position), committed \(machine.commitIndex),"
-            + " last \(machine.lastIndex)")
-      }
-      applied[id] = position
+    guard index >= node.store.firstIndex, let term = node.store.term(at: index) else { return }
+    node.store.update { content in
+      content.entries.removeFirst(Int(index - content.baseIndex))
+      content.baseIndex = index
+      content.baseTerm = term
+      content.applied = max(content.applied, index)
     }
-  }
-
-  /// Checks that a node's committed entries are those of all other nodes.
-  private mutating func checkCommitted(_ id: PeerID, _ machine: Machine) throws {
-    let start = max(checkedIndexes[id] ?? 0, machine.firstIndex - 1)
-    guard start < machine.commitIndex else { return }
-    guard let entries = machine.entries(from: start + 1, to: machine.commitIndex + 1) else {
-      throw InvariantViolation(description: "\(id) can not read what it holds committed")
-    }
-    for entry in entries {
-      let position = Int(entry.index) - 1
-      if position < committedEntries.count {
-        guard committedEntries[position] == entry else {
-          throw InvariantViolation(
-            description: "\(id) committed \(entry), others \(committedEntries[position])")
-        }
-      } else if position == committedEntries.count {
-        // An entry must be durable on a quorum before any node commits it.
-        try checkDurable(entry)
-        committedEntries.append(entry)
-      }
-    }
-    checkedIndexes[id] = machine.commitIndex
-  }
-
-  private func checkDurable(_ entry: Entry) throws {
-    let holders = group.nodes.values.count {
-      $0.store.lastIndex >= entry.index
-        && ($0.store.term(at: entry.index) == entry.term || $0.store.firstIndex > entry.index)
-    }
-    let isAlone = group.nodes.values.contains {
-      $0.machine.role == .leader && $0.machine.configuration.allVoters.count == 1
-    }
-    guard holders >= 2 || isAlone else {
-      throw InvariantViolation(
-        description: "\(entry) is committed, and durable only \(holders) times")
-    }
-  }
-
-  // MARK: Recovery
-
-  /// Ends all faults. In the given time, one leader must exist, implicit joint configurations must
-  /// end, and all members must apply a new entry.
-  mutating func recover(within time: UInt64) throws {
-    partition = []
-    var index: Index?
-    var term: Term = 0
-    for _ in 0..<time {
-      group.now += 1
-      for id in group.nodes.keys.sorted() { try step(id, .tick) }
-      try reportLostSnapshots()
-      for _ in 0..<20 {
-        for id in group.nodes.keys.sorted() {
-          group.inFlight += group[id].collectEffects()
-          while !group[id].jobs.isEmpty {
-            group.inFlight += try group[id].write(at: group.now)
-            try checkInvariants()
-          }
-          try group[id].apply(at: group.now)
-        }
-        let messages = group.inFlight
-        group.inFlight = []
-        for message in messages { try step(message.to, .receive(message)) }
-      }
-      try checkInvariants()
-      guard let leader = group.leaders.max(by: { group[$0].machine.term < group[$1].machine.term })
-      else { continue }
-      let machine = group[leader].machine
-      if index == nil || machine.term != term {
-        term = machine.term
-        index = nil
-        do {
-          index = try group.propose(leader, "last").lowerBound
-        } catch is Rejection { continue }
-      }
-      let members = machine.configuration.members
-      if let index, members.allSatisfy({ group[$0].machine.appliedIndex >= index }),
-        !machine.configuration.autoLeave
-      {
-        return
-      }
-    }
-    throw InvariantViolation(
-      description: "no progress after \(time); leaders \(group.leaders), "
-        + group.nodes.keys.sorted().map { id in
-          let machine = group[id].machine
-          return "\(id): \(machine.role) term \(machine.term) applied \(machine.appliedIndex)"
-            + " of \(machine.lastIndex), \(machine.configuration)"
-        }.joined(separator: "; "))
-  }
-
-  /// Only the host knows whether a snapshot arrived.
-  private mutating func reportLostSnapshots() throws {
-    for leader in group.leaders {
-      for member in group[leader].machine.progress where member.state == .snapshot {
-        try step(leader, .snapshotReported(member.id, failed: true))
-      }
-    }
-  }
-
-  /// A summary for comparing two runs.
-  var summary: String {
-    group.nodes.keys.sorted().map { id in
-      let machine = group[id].machine
-      return "\(machine.term) \(machine.vote) \(machine.commitIndex) \(machine.lastIndex)"
-    }.joined(separator: ", ")
+    checkInvariants(node)
   }
 }

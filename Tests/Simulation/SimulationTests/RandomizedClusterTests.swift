@@ -2,7 +2,7 @@ import Testing
 
 @testable import Raft
 
-@Suite struct CoreWorldTests {
+@Suite struct RandomizedClusterTests {
   struct Case: Sendable, CustomTestStringConvertible {
     var testDescription: String
     /// The first and the last seed of the search.
@@ -10,9 +10,9 @@ import Testing
     var seeds: Int
     /// Texts of which one must be in the description of the failure.
     var words: [String]
-    var faultInjection: CoreWorld.CoreFaultInjection
+    var bug: RandomizedCluster.PlantedBug
     /// The harmless part of the bug, which makes failures more likely.
-    var clean = CoreWorld.CoreFaultInjection()
+    var clean = RandomizedCluster.PlantedBug()
   }
 
   /// A follower that hides part of its log, so that leaders find the last common entry further
@@ -31,10 +31,10 @@ import Testing
   static let cases = [
     // Replicas send no snapshots, but the core supports them.
     Case(
-      testDescription: "a stale snapshot at exactly the commit index is taken", from: 176,
+      testDescription: "a stale snapshot at exactly the commit index is taken", from: 16,
       seeds: 400,
       words: ["disks have it", "nothing"],
-      faultInjection: .init(
+      bug: .init(
         after: { message, machine in
           guard case .snapshot(let snapshot) = message.body, message.term == machine.term,
             snapshot.index == machine.commitIndex, !machine.log.awaitsSnapshot
@@ -42,9 +42,9 @@ import Testing
           machine.log.reset(to: snapshot)
         })),
     Case(
-      testDescription: "a follower commits beyond what the append verified", seeds: 2_000,
-      words: ["applies another entry", "disks have it", "halts", "without"],
-      faultInjection: .init(
+      testDescription: "a follower commits beyond what the append verified", from: 5, seeds: 2_000,
+      words: ["another entry", "disks have it", "halts", "without"],
+      bug: .init(
         before: forgetful,
         after: { message, machine in
           guard case .append(let append) = message.body, message.term == machine.term,
@@ -54,8 +54,9 @@ import Testing
           _ = machine.log.commit(to: min(append.commit, machine.lastIndex))
         }), clean: .init(before: forgetful)),
     Case(
-      testDescription: "low-term pre-votes are dropped silently", seeds: 400, words: ["is served"],
-      faultInjection: .init(
+      testDescription: "low-term pre-votes are dropped silently", from: 92, seeds: 400,
+      words: ["is served"],
+      bug: .init(
         before: { message, machine in
           if case .vote(let vote) = message.body, vote.isPreVote, message.term < machine.term {
             return nil
@@ -64,26 +65,30 @@ import Testing
         })),
   ]
 
+  private func run(_ seed: UInt64, with bug: RandomizedCluster.PlantedBug = .init())
+    -> RandomizedCluster
+  {
+    let cluster = RandomizedCluster(.small, seed: seed, bug: bug)
+    cluster.run(events: 6_000)
+    cluster.recover()
+    return cluster
+  }
+
   @Test("Bare cores keep the invariants, with snapshots", arguments: 1...100)
   func clean(seed: UInt64) {
-    let world = CoreWorld(seed: seed)
-    #expect(world.run(actions: 6_000) == nil)
-    #expect(world.history.count > 3)
+    let cluster = run(seed)
+    #expect(cluster.violation == nil)
+    #expect(cluster.committed.count > 3)
   }
 
   @Test("A bug in a bare core is found, and nothing without it", arguments: cases)
   func found(_ planted: Case) {
     let search = SeedSearch(from: planted.from, to: planted.seeds)
     for seed in search.seeds {
-      guard
-        let broken = CoreWorld(seed: seed, faultInjection: planted.faultInjection).run(
-          actions: 6_000)
-      else {
-        continue
-      }
+      guard let broken = run(seed, with: planted.bug).violation else { continue }
       search.report(planted.testDescription, seed)
       #expect(planted.words.contains { broken.contains($0) }, "\(broken)")
-      #expect(CoreWorld(seed: seed, faultInjection: planted.clean).run(actions: 6_000) == nil)
+      #expect(run(seed, with: planted.clean).violation == nil)
       return
     }
     Issue.record("not found in \(search.seeds.count) worlds")

@@ -1,0 +1,1 @@
+../../Core/RaftTests/RandomizedCluster+Profile.swift

@@ -1,0 +1,1 @@
+../../Core/RaftTests/Store.swift
