@@ -103,7 +103,6 @@ let layers: [Target] = [
     "Sources/Core/ControllerKit",
     [
       "Basics", "KubernetesObjects", "Membership", "PlainText", "Projections", "Replication",
-      "TraefikReports",
     ]),
   // What Kubernetes should have, given the log. Each of these five targets has one subject.
   library(
@@ -637,12 +636,12 @@ let laws: [Target] = [
     [
       "AgentAPI", "AgentServer", "Basics", "Certificates", "Components", "ControllerKit",
       "Datastore", "Distribution", "EventHistory", "EventLog", "FakeKubernetes", "Fakes", "Hooks",
-      "IngressFeature", "KubernetesClient", "KubernetesObjects", "Membership", "NetworkFeature",
-      "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit", "NodeOptions",
-      "NodeRuntime", "NodeServices", "Notifications", "NotifyFeature", "ObjectHistoryFeature",
-      "PlainText", "Platform", "PodNetwork", "Probes", "Projections", "Raft", "Replication",
-      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes", "WorkerProxy", "Logging",
-      "NIOCore",
+      "IngressFeature", "IngressRules", "KubernetesClient", "KubernetesObjects", "Membership",
+      "NetworkFeature", "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeKit",
+      "NodeOptions", "NodeRuntime", "NodeServices", "Notifications", "NotifyFeature",
+      "ObjectHistoryFeature", "PlainText", "Platform", "PodNetwork", "Probes", "Projections",
+      "Raft", "Replication", "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Volumes",
+      "WorkerProxy", "Logging", "NIOCore",
     ]),
   tests(
     "Tests/Agent/LifecycleTests",

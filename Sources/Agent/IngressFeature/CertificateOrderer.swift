@@ -1,6 +1,5 @@
 import Basics
 import Certificates
-package import ControllerKit
 import Crypto
 import FoundationEssentials
 import IngressRules
@@ -31,7 +30,7 @@ package struct CertificateOrderer: FeatureOperation {
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
   /// It never throws: the controller decides when there is another attempt.
-  package func run(_ order: CertificateOrder, in setup: KubernetesSetup) async -> OrderOutcome {
+  func run(_ order: CertificateOrder, in setup: KubernetesSetup) async -> OrderOutcome {
     let id = hex(Random.bytes(16))
     var lego = Lego(
       order: order, email: setup[\.acmeEmail] ?? "", workingDirectory: "\(directory.orders)/\(id)")

@@ -1,7 +1,6 @@
 import AgentAPI
 import Basics
 import Certificates
-import ControllerKit
 import FoundationEssentials
 import IngressRules
 import KubernetesClient

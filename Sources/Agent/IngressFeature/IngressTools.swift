@@ -1,5 +1,6 @@
 import AgentAPI
 package import ControllerKit
+import IngressRules
 import Membership
 package import NodeKit
 
@@ -19,8 +20,14 @@ package struct IngressTools: AgentFeature {
     ]
   }
 
-  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
-    guard case .ingress(let errand) = errand else { return nil }
+  package func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)? {
+    guard let errand = errand as? IngressErrand else { return nil }
+    return try await answer(errand, on: log)
+  }
+
+  private func answer(_ errand: IngressErrand, on log: any ClusterLog) async throws
+    -> IngressErrand.Answer
+  {
     switch errand {
     case .orderCertificate(let order):
       return .ordered(await CertificateOrderer(agent).run(order, in: log.cluster().setup))

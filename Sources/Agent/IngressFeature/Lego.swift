@@ -1,6 +1,6 @@
 import Basics
-import ControllerKit
 import EventHistory
+import IngressRules
 import Membership
 import PlainText
 import Platform

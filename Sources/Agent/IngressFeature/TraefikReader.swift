@@ -1,4 +1,3 @@
-import ControllerKit
 import IngressRules
 import KubernetesClient
 import KubernetesObjects
@@ -22,7 +21,7 @@ struct TraefikReader {
   init(_ agent: any NodeAccess) { self.agent = agent }
 
   /// This node's own pod comes first, since no NetworkPolicy stands between the two.
-  func routes(ofOneOf pods: [NodeID: String], at path: String) async -> ErrandResult {
+  func routes(ofOneOf pods: [NodeID: String], at path: String) async -> IngressErrand.Answer {
     let own = agent.file.nodeID.flatMap { pods[$0] }
     let others = pods.values.filter { $0 != own }.sorted()
     var reason = "it has no pod"
@@ -41,7 +40,7 @@ struct TraefikReader {
     return .noAnswer(reason)
   }
 
-  func log(of pod: String) async -> ErrandResult {
+  func log(of pod: String) async -> IngressErrand.Answer {
     let text: String
     do {
       let answer = try await agent.kubernetes.read(

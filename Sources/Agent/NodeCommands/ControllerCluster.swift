@@ -1,14 +1,14 @@
+import AddOnControllers
 import AgentAPI
 import Basics
 import Components
 package import ControllerKit
 import ControllerLoop
-import Hooks
 import KubernetesClient
 import KubernetesObjects
 import LoadBalancerRules
-import Logging
 package import Membership
+import NodeControllers
 import NodeFiles
 import NodeKit
 import NodeOptions
@@ -45,18 +45,24 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       .setUp(event), id: .generate(), actor: settings.name, timeout: Self.appendLimit)
   }
 
-  package func run(_ errand: Errand) async throws -> ErrandResult {
+  package func run(_ errand: any Errand) async throws -> any Sendable {
     switch errand {
-    case .volume, .ingress:
+    case let errand as HostErrand: return try await answer(errand)
+    case let errand as AddOnErrand: return try answer(errand)
+    case let errand as FailoverErrand:
+      return try await MachineFencer(agent).answer(errand, in: await cluster())
+    case let errand as LoadBalancerErrand:
+      return try await FloatingAddresses(agent).answer(errand, in: await cluster())
+    default:
       for feature in agent.features.value {
-        if let result = try await feature.run(errand, on: node) { return result }
+        if let answer = try await feature.run(errand, on: node) { return answer }
       }
       throw Failure("the agent is starting", .timedOut)
-    case .switchOff(let id, _): return try await switchOff(member(id))
-    case .listPorts(let id): return .ports(try await FloatingAddresses(agent).ports(of: member(id)))
-    case .probe(let host):
-      let members = LoadBalancerController.servingMembers(of: await cluster())
-      return .addressIsFree(await FloatingAddresses(agent).probe(host, from: members) == .fit)
+    }
+  }
+
+  private func answer(_ errand: HostErrand) async throws -> HostErrand.Answer {
+    switch errand {
     case .resolve(let host):
       let address = await TimeLimit.runBlocking(Self.resolverLimit, for: "\(host)") {
         host.resolved
@@ -70,24 +76,14 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
         return .accepts(true)
       }
       return .accepts(await MachineFencer(agent).accepts(host, port))
+    }
+  }
+
+  private func answer(_ errand: AddOnErrand) throws -> AddOnErrand.Answer {
+    switch errand {
     case .readKubeletCA:
       let (certificates, root) = try directory.kubeletCA()
       return .ca(certificates: certificates, root: root)
     }
-  }
-
-  private func member(_ id: NodeID) async throws -> Member {
-    guard let member = await cluster().node(id) else { throw Failure("it is no member any more") }
-    return member
-  }
-
-  private func switchOff(_ member: Member) async -> ErrandResult {
-    guard let hook = FenceHook(directory) else { return .notSwitchedOff(problem: nil) }
-    logger.notice("\(hook.path) is to switch \(member.name) off")
-    guard let problem = await hook.run(for: member, limit: settings.hookTimeout) else {
-      return .switchedOff
-    }
-    logger.warning("\(hook.path) has not switched \(member.name) off: \(problem)")
-    return .notSwitchedOff(problem: "\(hook.path) failed: \(problem)")
   }
 }

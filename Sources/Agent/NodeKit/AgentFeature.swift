@@ -13,15 +13,17 @@ package protocol AgentFeature: Sendable {
   func keepers(for lifetime: KeeperLifetime) -> [any Keeper]
   /// Returns what this control-plane node would lack if another one went away.
   func lacks(comparedWith member: Member, in cluster: Cluster) async throws -> [MissingArtifact]
-  /// Runs an errand of its own controllers; returns nil for any other.
-  func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult?
+  /// Runs an errand of its own controllers, and returns its `Answer`; nil for any other errand.
+  func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)?
 }
 
 extension AgentFeature {
   package func lacks(comparedWith member: Member, in cluster: Cluster) async throws
     -> [MissingArtifact]
   { [] }
-  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? { nil }
+  package func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)? {
+    nil
+  }
 }
 
 /// Something that the cluster needs, and that this node does not have.

@@ -4,18 +4,24 @@ import Membership
 package import NodeKit
 import Platform
 import Projections
+import VolumeRules
 
 extension Storage {
-  package func run(_ errand: Errand, on log: any ClusterLog) async throws -> ErrandResult? {
-    guard case .volume(let errand) = errand else { return nil }
-    let cluster = await log.cluster()
+  package func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)? {
+    guard let errand = errand as? VolumeErrand else { return nil }
+    return try await answer(errand, in: await log.cluster())
+  }
+
+  private func answer(_ errand: VolumeErrand, in cluster: Cluster) async throws
+    -> VolumeErrand.Answer
+  {
     let calls = VolumeCalls(agent)
 
     func member(_ id: NodeID) throws -> Member {
       guard let member = cluster.node(id) else { throw Failure("it is no member any more") }
       return member
     }
-    func perform(_ request: VolumeRequest, on id: NodeID) async throws -> ErrandResult {
+    func perform(_ request: VolumeRequest, on id: NodeID) async throws -> VolumeErrand.Answer {
       let path = try await calls.perform(request, on: member(id))
       return path.isEmpty ? .noDirectory : .directory(path: path)
     }

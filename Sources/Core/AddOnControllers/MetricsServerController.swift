@@ -61,7 +61,7 @@ package struct MetricsServerController: Controller {
     var certificates = ""
     var version = JSONValue.null
     if objects.isWanted {
-      let reply = pass.ask("read the kubelets' CA", .readKubeletCA, every: .seconds(60))
+      let reply = pass.ask("read the kubelets' CA", AddOnErrand.readKubeletCA, every: .seconds(60))
       guard case .ca(let text, let root) = reply?.result else { return nil }
       certificates = text
       version = .string(root)

@@ -14,8 +14,7 @@ struct Attempts: Sendable {
   /// What the change does, in words for alerts and log lines.
   let action: String
   let isReadOnly: Bool
-  /// Whether it is work on a node that may take hours, such as a backup. That costs the API server
-  /// nothing, so it does not count for the limit of changes at a time.
+  /// A job costs the API server nothing, so it does not count for the limit of changes at a time.
   let isJob: Bool
   var isRunning = false
   private var retries = Retries()
@@ -28,11 +27,7 @@ struct Attempts: Sendable {
   init(at change: PlannedChange) {
     action = change.action
     isReadOnly = change.isReadOnly
-    isJob =
-      switch change.errand {
-      case .volume(.volumeJob), .ingress(.orderCertificate): true
-      default: false
-      }
+    isJob = change.errand?.isJob == true
   }
 
   mutating func end(with outcome: ChangeOutcome, at now: Instant) {

@@ -7,7 +7,7 @@ package import Projections
 /// One look of a controller at the cluster: what it reads, and what it wants.
 package struct ControllerPass {
   package let situation: Situation
-  private let replies: [Errand: ErrandReply]
+  private let replies: [ErrandKey: ErrandReply<any Sendable>]
   private let attempts: [String: Attempts]
 
   package private(set) var changes: [PlannedChange] = []
@@ -15,12 +15,15 @@ package struct ControllerPass {
   package var alerts: [Alert] = []
   private(set) var queries: Set<AnyObjectQuery> = []
   private(set) var prefetchedQueries: Set<AnyObjectQuery> = []
-  private(set) var errands: Set<Errand> = []
+  private(set) var errands: Set<ErrandKey> = []
   /// Whether all that the controller asked for was known.
   package private(set) var isComplete = true
   private(set) var wakeTime: Instant?
 
-  init(_ situation: Situation, replies: [Errand: ErrandReply], attempts: [String: Attempts]) {
+  init(
+    _ situation: Situation, replies: [ErrandKey: ErrandReply<any Sendable>],
+    attempts: [String: Attempts]
+  ) {
     self.situation = situation
     self.replies = replies
     self.attempts = attempts
@@ -82,24 +85,25 @@ package struct ControllerPass {
   /// - Parameters:
   ///   - interval: after this time the errand runs again, and the old reply serves meanwhile.
   ///   - earliest: replies from before this time do not count.
-  package mutating func ask(
-    _ action: String, _ errand: Errand, every interval: Duration? = nil,
+  package mutating func ask<Kind: Errand>(
+    _ action: String, _ errand: Kind, every interval: Duration? = nil,
     since earliest: Instant = .zero
-  ) -> ErrandReply? {
-    errands.insert(errand)
-    guard let reply = replies[errand], reply.time >= earliest else {
+  ) -> ErrandReply<Kind.Answer>? {
+    errands.insert(ErrandKey(errand))
+    guard let reply = replies[ErrandKey(errand)], reply.time >= earliest else {
       change(action, .errand(errand))
       return nil
     }
     let isOld = interval.map { hasPassed(reply.time + $0) } ?? false
     if isOld || reply.failure != nil { change(action, .errand(errand)) }
-    return reply
+    let result = reply.result.flatMap { $0 as? Kind.Answer }
+    return ErrandReply(result: result, failure: reply.failure, time: reply.time)
   }
 
   /// Returns the IP address of a host, or its name if it has none; nil while that is not known.
   package mutating func resolve(_ host: Host) -> Host? {
     guard case .name(let name) = host else { return host }
-    guard let reply = ask("resolve \(name)", .resolve(host), every: .seconds(30)) else {
+    guard let reply = ask("resolve \(name)", HostErrand.resolve(host), every: .seconds(30)) else {
       return nil
     }
     guard case .resolved(let address) = reply.result else { return host }

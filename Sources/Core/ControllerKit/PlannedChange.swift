@@ -8,7 +8,7 @@ package struct PlannedChange: Sendable {
   /// One request of a change. Each can be repeated without harm.
   package enum Step: Sendable {
     case write(ObjectWrite)
-    case errand(Errand)
+    case errand(any Errand)
     /// Appends an event to the log.
     case record(SetupEvent)
 
@@ -35,7 +35,7 @@ package struct PlannedChange: Sendable {
   }
 
   /// The errand, if the change consists of nothing else.
-  var errand: Errand? {
+  var errand: (any Errand)? {
     guard steps.count == 1, case .errand(let errand) = steps[0] else { return nil }
     return errand
   }
@@ -46,7 +46,8 @@ package struct PlannedChange: Sendable {
 /// How one attempt at a change ended.
 package enum ChangeOutcome: Sendable {
   case written(WriteOutcome)
-  case answered(ErrandResult)
+  /// With the `Answer` of the errand.
+  case answered(any Sendable)
   case failed(ChangeFailure)
 
   /// Whether the next step of the change may follow.

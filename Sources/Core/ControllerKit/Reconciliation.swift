@@ -32,7 +32,7 @@ package struct Reconciliation: Sendable {
   package private(set) var failureCount: UInt64 = 0
 
   private var attempts: [String: Attempts] = [:]
-  private var replies: [Errand: ErrandReply] = [:]
+  private var replies: [ErrandKey: ErrandReply<any Sendable>] = [:]
   private var requestedWakeTime: Instant?
   /// The time of the last pass.
   private var now = Instant.zero
@@ -107,9 +107,11 @@ package struct Reconciliation: Sendable {
     let failure = attempts[change.id]?.failure
     if failure != nil { failureCount += 1 }
     guard let errand = change.errand else { return }
-    var reply = ErrandReply(result: replies[errand]?.result, failure: failure, time: time)
+    let key = ErrandKey(errand)
+    var reply = ErrandReply<any Sendable>(
+      result: replies[key]?.result, failure: failure, time: time)
     if case .answered(let result) = outcome { reply.result = result }
-    replies[errand] = reply
+    replies[key] = reply
   }
 
   /// When the next pass is due if nothing happens; nil if never.

@@ -105,7 +105,8 @@ package struct LoadBalancerController: Controller {
     let plan = ServiceAddresses(services, pool: pool) { host in
       if own.contains(host) { return true }
       if pass.situation.isLeading {
-        let reply = pass.ask("probe \(host)", .probe(host), every: Self.probeInterval)
+        let reply = pass.ask(
+          "probe \(host)", LoadBalancerErrand.probe(host), every: Self.probeInterval)
         if case .addressIsFree(let isFree) = reply?.result { return isFree }
       }
       unproven.insert(host)
@@ -191,7 +192,8 @@ package struct LoadBalancerController: Controller {
   {
     let replies = members.compactMap { member in
       pass.ask(
-        "ask \(member.name) for its ports", .listPorts(of: member.id), every: Self.portInterval,
+        "ask \(member.name) for its ports", LoadBalancerErrand.listPorts(of: member.id),
+        every: Self.portInterval,
         since: lastArrival)
     }
     guard let pods = pass.list(Pod.all), replies.count == members.count else { return nil }

@@ -18,6 +18,6 @@ package protocol ControllerHost: Sendable {
   func confirm() async -> Bool
   /// Appends an event to the log.
   func record(_ event: SetupEvent) async throws
-  /// Has a machine do or answer something.
-  func run(_ errand: Errand) async throws -> ErrandResult
+  /// Has a machine do or answer something, and returns the errand's `Answer`.
+  func run(_ errand: any Errand) async throws -> any Sendable
 }

@@ -66,14 +66,21 @@ extension FailoverWorld {
     case .record(.failover(let event)):
       record(event, by: machine)
       return .written(.done)
-    case .errand(.switchOff(let id, _)):
-      guard hasFaults, dice.chance(percent: 70), let victim = machines.first(where: { $0.id == id })
-      else { return .answered(.notSwitchedOff(problem: "it failed")) }
-      switchOff(victim, for: dice.spread(second, 30 * second))
-      return .answered(.switchedOff)
+    case .errand(let errand as FailoverErrand):
+      return .answered(answer(errand))
     case .record, .errand:
       fail("the simulator cannot take the step \(step)")
       return .failed(.unanswered)
+    }
+  }
+
+  private func answer(_ errand: FailoverErrand) -> FailoverErrand.Answer {
+    switch errand {
+    case .switchOff(let id, _):
+      guard hasFaults, dice.chance(percent: 70), let victim = machines.first(where: { $0.id == id })
+      else { return .notSwitchedOff(problem: "it failed") }
+      switchOff(victim, for: dice.spread(second, 30 * second))
+      return .switchedOff
     }
   }
 

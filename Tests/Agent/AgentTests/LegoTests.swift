@@ -1,8 +1,8 @@
 import Basics
+import IngressRules
 import Platform
 import Testing
 
-@testable import ControllerKit
 @testable import IngressFeature
 
 @Suite struct LegoTests {

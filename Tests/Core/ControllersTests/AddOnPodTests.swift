@@ -112,15 +112,15 @@ extension ControllerCase {
         $0.body["status"] = ["loadBalancer": ["ingress": [["ip": .string(address)]]]]
       }
       try await bench.settle()
-      let knock = Errand.connect(try #require(AddressPool.host(address)), port: 80)
-      #expect(bench.host.errands.value.contains(knock) == isAsked)
+      let knock = HostErrand.connect(try #require(AddressPool.host(address)), port: 80)
+      #expect(bench.host.wasAsked(knock) == isAsked)
     }
   }
 
   @Test("The ingress is unhealthy until it has a pod and an address, and answers there")
   func ingressHealth() async throws {
     let bench = try ControllerBench(.ingress)
-    let knock = Errand.connect(.ipv4(0x0a00_0001), port: 80)
+    let knock = HostErrand.connect(.ipv4(0x0a00_0001), port: 80)
     bench.host.state.results[knock] = .success(.accepts(false))
     bench.start()
     try await bench.wait(for: "no pod") { bench.alerts == ["no pod of the ingress is ready"] }
@@ -202,7 +202,7 @@ extension ControllerCase {
     try await bench.wait(for: "further readings") { bench.host.errands.value.count > 1 }
     try await bench.settle()
     #expect(updates == [])
-    bench.host.state.results[.readKubeletCA] = .success(
+    bench.host.state.results[AddOnErrand.readKubeletCA] = .success(
       .ca(certificates: "new", root: "another"))
     try await bench.wait(for: "both updates") { updates.count >= 2 }
     #expect(bench[Kinds.ConfigMap.self, metricsName]?.body["data"]["ca.crt"] == "new")

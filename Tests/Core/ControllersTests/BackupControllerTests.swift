@@ -57,9 +57,9 @@ extension ControllerCase {
     try await bench.settle()
   }
 
-  private func job(_ round: UInt64, _ name: String, on node: UInt64) -> Errand {
+  private func job(_ round: UInt64, _ name: String, on node: UInt64) -> VolumeErrand {
     let volume = VolumeToSave(name: "pvc-" + name, claim: "shop/" + name)
-    return .volume(.volumeJob(.saveVolumes(round: round, [volume]), on: NodeID(node)))
+    return .volumeJob(.saveVolumes(round: round, [volume]), on: NodeID(node))
   }
 
   @Test("A round saves the volumes and then the cluster, and comes again after the interval")
@@ -136,7 +136,7 @@ extension ControllerCase {
     bench.api.remove(Pod.self, "shop/db")
     let pair = ["a", "c"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
     let half = VolumeJobResult(saved: [SavedData("pvc-a", at: .now)], problem: "c is unreadable")
-    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 15, pair), on: NodeID(2)))] =
+    bench.host.state.results[VolumeErrand.volumeJob(.saveVolumes(round: 15, pair), on: NodeID(2))] =
       .success(
         .jobEnded(half))
     try await bench.settle()
@@ -172,7 +172,7 @@ extension ControllerCase {
       volume: "pvc-t", node: "n2", after: 1, formerNodes: [], problem: problem)
     var data = SavedData(SavedData.cluster, at: bench.clock.wall)
     data.addCheck(findings: ["shop/d: a file is gone"])
-    bench.host.state.results[.volume(.volumeJob(.saveCluster(round: 14), on: NodeID(1)))] =
+    bench.host.state.results[VolumeErrand.volumeJob(.saveCluster(round: 14), on: NodeID(1))] =
       .success(.jobEnded(VolumeJobResult(saved: [data])))
     try bench.host.record(.volume(.placed(placement)))
     try await bench.wait(for: "the cluster's backup") { saved == ["cluster"] }
@@ -191,7 +191,7 @@ extension ControllerCase {
     }
     bench.host.state.settings["hostpath-storage"] = "on"
     try bench.addVolume("c")
-    bench.host.state.results[.volume(.volumeJob(.saveCluster(round: 13), on: NodeID(1)))] =
+    bench.host.state.results[VolumeErrand.volumeJob(.saveCluster(round: 13), on: NodeID(1))] =
       .failure(Failure("the target is full"))
     try await bench.settle()
     try await nextRound(after: .seconds(7200))

@@ -40,8 +40,8 @@ extension ControllerBench {
   }
 
   var orders: [CertificateOrder] {
-    host.errands.value.compactMap {
-      if case .ingress(.orderCertificate(let order)) = $0 { order } else { nil }
+    host.asked(IngressErrand.self).compactMap {
+      if case .orderCertificate(let order) = $0 { order } else { nil }
     }
   }
 
@@ -164,7 +164,7 @@ extension ControllerCase {
     let version = try #require(bench.api[KeySecret.self, "shop/own-tls"]).metadata.resourceVersion
     let now = bench.clock.wall
     bench.host.state.results[
-      .ingress(.readCertificate(ofSecret: "own-tls", namespace: "shop", version: version))] =
+      IngressErrand.readCertificate(ofSecret: "own-tls", namespace: "shop", version: version)] =
       .success(.validity(now...now + day * 90))
     try await bench.settle()
     try bench.addSite("own", hosts: ["own.example"])

@@ -66,7 +66,7 @@ extension ControllerBench {
     bench = try .withDatabase(BackupController())
     try bench.addVolume("other", on: "n3")
     // The fake dates the backups of one job alike, as a node does.
-    bench.host.state.results[.volume(.volumeJob(Self.firstOfOther, on: NodeID(3)))] = .success(
+    bench.host.state.results[VolumeErrand.volumeJob(Self.firstOfOther, on: NodeID(3))] = .success(
       .jobEnded(.init(saved: [SavedData("pvc-other", at: bench.clock.wall - .seconds(1))])))
     bench.start()
     try await bench.settle()
@@ -123,7 +123,8 @@ extension ControllerBench {
     var result = VolumeJobResult(
       saved: group.map { [now = bench.clock.wall] in SavedData($0.name, at: now) })
     result.pause = .seconds(20)
-    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2)))] =
+    bench.host.state.results[
+      VolumeErrand.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2))] =
       .success(.jobEnded(result))
     bench.host.state.isLeading = true
     try await bench.wait(for: "a round") { events.count == 4 }
@@ -139,7 +140,8 @@ extension ControllerBench {
   @Test("is tried again after that interval if its backup has failed")
   func failed() async throws {
     let group = ["a", "b"].map { VolumeToSave(name: "pvc-" + $0, claim: "shop/" + $0) }
-    bench.host.state.results[.volume(.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2)))] =
+    bench.host.state.results[
+      VolumeErrand.volumeJob(.saveVolumes(round: 13, group), on: NodeID(2))] =
       .success(.jobEnded(VolumeJobResult(problem: "the target is away")))
     bench.pass(61)
     try await bench.waitForAlert(with: "the target is away")

@@ -79,7 +79,7 @@ import Testing
       try await bench.nextPass()
     }
     #expect(bench.api.writes == [])
-    #expect(bench.host.errands.value.filter { !$0.isReadOnly } == [])
+    #expect(bench.host.errands.value.allSatisfy { $0.isReadOnly })
 
     bench.host.state.isDeposed = false
     bench.host.state.hasMajority = true

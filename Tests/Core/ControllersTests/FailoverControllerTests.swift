@@ -54,7 +54,7 @@ extension ControllerCase {
 }
 
 @Suite struct FailoverControllerTests {
-  private let hook = Errand.switchOff(NodeID(2), outage: 7)
+  private let hook = FailoverErrand.switchOff(NodeID(2), outage: 7)
 
   @Test("The replicas of a former member are replaced as soon as its Node is deleted")
   func deletedNode() async throws {
@@ -128,7 +128,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(["local", "local-db", "disk", "of-operator"].filter(bench.isEnding) == [])
     let waiting = bench.alerts.map { $0.hasPrefix("shop/disk and shop/of-operator cannot run") }
-    #expect(waiting == [true] && bench.host.errands.value.contains(hook))
+    #expect(waiting == [true] && bench.host.wasAsked(hook))
   }
 
   @Test("Nothing is touched in maintenance, or without the setting", arguments: [true, false])
@@ -157,9 +157,9 @@ extension ControllerCase {
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     try await bench.settle()
-    #expect(!bench.host.errands.value.contains(hook))
+    #expect(!bench.host.wasAsked(hook))
     bench.clock.advanceWall(by: Trouble.absenceLimit)
-    try await bench.wait(for: "the hook") { bench.host.errands.value.contains(hook) }
+    try await bench.wait(for: "the hook") { bench.host.wasAsked(hook) }
   }
 
   @Test("A reboot holds failover back only while it moves")
@@ -213,7 +213,7 @@ extension ControllerCase {
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     try await bench.nextPass()
-    #expect(bench.host.errands.value == [])
+    #expect(bench.host.errands.value.isEmpty)
   }
 
   @Test("A pod that is replaced on the same node is deleted once in 10 s")

@@ -52,7 +52,8 @@ extension ControllerCase {
   @Test("A Service keeps its address of the pool, and gets none that another or a machine has")
   func pool() async throws {
     bench.host.state.settings[SettingKey.pool] = "10.0.0.200-10.0.0.204"
-    bench.host.state.results[.probe(.ipv4(0x0a00_0000 + 202))] = .success(.addressIsFree(false))
+    bench.host.state.results[LoadBalancerErrand.probe(.ipv4(0x0a00_0000 + 202))] = .success(
+      .addressIsFree(false))
     for name in ["old", "twin"] {
       try bench.addService(name) { $0.status.loadBalancer.ingress = [.init(ip: "10.0.0.200")] }
     }
@@ -207,7 +208,8 @@ extension ControllerCase {
 
   @Test("Without a pool, no Service gets a port that a program, a pod or an older Service uses")
   func ports() async throws {
-    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(.init(used: ["TCP/80"])))
+    bench.host.state.results[LoadBalancerErrand.listPorts(of: NodeID(1))] = .success(
+      .ports(.init(used: ["TCP/80"])))
     try bench.api.put(
       Pod(named: "web", in: "shop"),
       with: #"{"spec": {"nodeName": "n2", "containers": [{"ports": [{"hostPort": 80}]}]}}"#)
@@ -246,7 +248,8 @@ extension ControllerCase {
       MachinePorts(used: ["TCP/81"], arrival: second),
     ]
     for (id, ports) in zip(1...3 as ClosedRange<UInt64>, replies) {
-      bench.host.state.results[.listPorts(of: NodeID(id))] = .success(.ports(ports))
+      bench.host.state.results[LoadBalancerErrand.listPorts(of: NodeID(id))] = .success(
+        .ports(ports))
     }
     bench.start()
     try await bench.settle()
@@ -257,8 +260,10 @@ extension ControllerCase {
   func newService() async throws {
     bench.start()
     try await bench.settle()
-    bench.host.state.results[.listPorts(of: NodeID(1))] = .success(.ports(.init(used: ["TCP/90"])))
-    bench.host.state.results[.listPorts(of: NodeID(3))] = .failure(Failure("no answer"))
+    bench.host.state.results[LoadBalancerErrand.listPorts(of: NodeID(1))] = .success(
+      .ports(.init(used: ["TCP/90"])))
+    bench.host.state.results[LoadBalancerErrand.listPorts(of: NodeID(3))] = .failure(
+      Failure("no answer"))
     try await bench.nextPass()
     bench.clock.advance(by: .seconds(1))
     try bench.addService("new", port: 90)

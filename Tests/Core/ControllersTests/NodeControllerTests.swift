@@ -27,7 +27,7 @@ extension ControllerCase {
     for (place, address) in ["10.8.0.1:1", "10.8.0.2:1", "edge.example:1"].enumerated() {
       bench.host.state.members[place].record.endpoints.cluster = try #require(Address(address))
     }
-    bench.host.state.results[.resolve(.name("edge.example"))] = .success(
+    bench.host.state.results[HostErrand.resolve(.name("edge.example"))] = .success(
       .resolved(.ipv4(0x0a08_0003)))
     try bench.api.edit(Node.self, "n2") { $0.metadata.annotations["muster/address"] = "10.0.0.2" }
     try bench.api.edit(Node.self, "n3") { $0.status.addresses = [] }

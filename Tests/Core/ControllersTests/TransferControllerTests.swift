@@ -49,8 +49,8 @@ extension ControllerBench {
   }
 
   var jobs: [VolumeJob] {
-    host.errands.value.compactMap {
-      if case .volume(.volumeJob(let job, _)) = $0 { job } else { nil }
+    host.asked(VolumeErrand.self).compactMap {
+      if case .volumeJob(let job, _) = $0 { job } else { nil }
     }
   }
 
@@ -85,8 +85,8 @@ extension ControllerCase {
   }
   /// The nodes that were asked to retire their folder of it.
   private var retiring: [NodeID] {
-    bench.host.errands.value.compactMap {
-      if case .volume(.volumeJob(.retire("pvc-c", _), let node)) = $0 { node } else { nil }
+    bench.host.asked(VolumeErrand.self).compactMap {
+      if case .volumeJob(.retire("pvc-c", _), let node) = $0 { node } else { nil }
     }
   }
 
@@ -136,10 +136,10 @@ extension ControllerCase {
   @Test(
     "A move that fails leaves the volume where it was, and no folder is retired",
     arguments: [.success(.jobEnded(.init(problem: "no room"))), .failure(Failure("no room"))]
-      as [Result<ErrandResult, Failure>])
-  func failure(result: Result<ErrandResult, Failure>) async throws {
+      as [Result<VolumeErrand.Answer, Failure>])
+  func failure(result: Result<VolumeErrand.Answer, Failure>) async throws {
     let job = VolumeJob.transfer(volumes: ["pvc-c"], group: next, stage: .copying, step: next)
-    bench.host.state.results[.volume(.volumeJob(job, on: NodeID(3)))] = result
+    bench.host.state.results[VolumeErrand.volumeJob(job, on: NodeID(3))] = result
     try bench.beginMove(of: "c")
     try await bench.settle()
     #expect(
@@ -167,7 +167,7 @@ extension ControllerCase {
 
   @Test("The old folder stays while the new node lacks the volume")
   func onlyCopy() async throws {
-    bench.host.state.results[.volume(.findDirectory(volume: "pvc-c", on: NodeID(3)))] = .success(
+    bench.host.state.results[VolumeErrand.findDirectory(volume: "pvc-c", on: NodeID(3))] = .success(
       .noDirectory)
     try bench.beginMove(of: "c")
     try await bench.settle()

@@ -33,11 +33,11 @@ extension ControllerBench {
   fileprivate var trashed: Set<String> {
     Set(
       errands.compactMap {
-        if case .volume(.trashDirectory(let volume, _)) = $0 { volume } else { nil }
+        if case .trashDirectory(let volume, _) = $0 { volume } else { nil }
       })
   }
 
-  fileprivate var errands: [Errand] { host.errands.value }
+  fileprivate var errands: [VolumeErrand] { host.asked(VolumeErrand.self) }
 }
 
 extension ControllerCase {
@@ -181,8 +181,9 @@ extension ControllerCase {
     #expect(bench.alerts == ["the data of shop/a was on n2, which is no member"])
     #expect(bench.group.alerts.map { $0.fix.hasSuffix("pvc/a node/n2") } == [true])
 
-    bench.host.state.results[.volume(.findDirectory(volume: "pvc-a", on: NodeID(12)))] = .success(
-      .noDirectory)
+    bench.host.state.results[VolumeErrand.findDirectory(volume: "pvc-a", on: NodeID(12))] =
+      .success(
+        .noDirectory)
     bench.host.state.members.append(FakeHost.member(12))
     try await bench.settle()
     #expect(bench.alerts == ["the data of shop/a was on n2, which has lost it"] && claims == [])
@@ -191,7 +192,7 @@ extension ControllerCase {
     try await bench.settle()
     let command = "muster kubectl delete --ignore-not-found --namespace shop pvc/a pod/db"
     #expect(bench.group.alerts.map { $0.fix.hasSuffix(command) } == [true])
-    bench.host.state.results = [:]
+    bench.host.state.results = .init()
     try await bench.wait(for: "the folder to be found") { bench.alerts.isEmpty }
   }
 
@@ -201,7 +202,7 @@ extension ControllerCase {
     try bench.api.edit(PersistentVolume.self, "pvc-a") { $0.status.phase = "Bound" }
     try await bench.settle()
     #expect(bench.alerts.isEmpty)
-    bench.host.state.results[.volume(.findDirectory(volume: "pvc-a", on: NodeID(2)))] = .success(
+    bench.host.state.results[VolumeErrand.findDirectory(volume: "pvc-a", on: NodeID(2))] = .success(
       .noDirectory)
     try await bench.wait(for: "the alert") {
       bench.alerts == ["the data of shop/a was on n2, which has lost it"]
@@ -219,7 +220,7 @@ extension ControllerCase {
     }
     try await bench.settle()
     let next = try #require(bench.loop.state.wakeTime)
-    let question = Errand.volume(.findDirectory(volume: "pvc-100", on: NodeID(2)))
+    let question = VolumeErrand.findDirectory(volume: "pvc-100", on: NodeID(2))
     let before = bench.errands.count { $0 == question }
     try await bench.wait(for: "a round") { bench.errands.count { $0 == question } > before }
     try await bench.settle()
@@ -254,7 +255,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(try holders() == [])
     #expect(
-      bench.host.errands.value.contains(.volume(.trashDirectory(volume: "pvc-a", on: NodeID(3)))))
+      bench.host.wasAsked(VolumeErrand.trashDirectory(volume: "pvc-a", on: NodeID(3))))
   }
 
   @Test("A lost volume that has a backup is to be restored, and not given up")
@@ -274,7 +275,7 @@ extension ControllerCase {
     try await bench.settle()
     #expect(bench.api[PersistentVolumeClaim.self, "shop/c"]?.selectedNode == nil)
 
-    let errand = Errand.volume(.makeDirectory(volume: "pvc-d", on: NodeID(2)))
+    let errand = VolumeErrand.makeDirectory(volume: "pvc-d", on: NodeID(2))
     bench.host.state.results[errand] = .failure(Failure("no space"))
     try bench.addClaim("d", on: "n2")
     try await bench.wait(for: "the Event") {

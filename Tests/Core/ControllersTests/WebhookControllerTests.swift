@@ -84,7 +84,7 @@ extension ControllerCase {
   @Test("A webhook whose endpoint only looks ready is named until it takes a connection")
   func staleEndpoint() async throws {
     let bench = try ControllerBench(.webhooks)
-    let errand = Errand.connectToService(try Host(parsing: "10.96.0.9"), port: 443)
+    let errand = HostErrand.connectToService(try Host(parsing: "10.96.0.9"), port: 443)
     try bench.serveWebhook(on: "n2")
     bench.host.state.results[errand] = .success(.accepts(false))
     bench.start()

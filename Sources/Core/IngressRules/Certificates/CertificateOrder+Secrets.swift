@@ -1,6 +1,5 @@
 import AddOnControllers
 package import Basics
-package import ControllerKit
 package import KubernetesObjects
 package import Membership
 import PlainText

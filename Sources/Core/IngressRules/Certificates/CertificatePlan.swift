@@ -202,7 +202,7 @@ struct CertificatePlan {
       }
       if term == pass.cluster.term {
         let reply = pass.ask(
-          "order the certificate of \(record.name)", .ingress(.orderCertificate(record.order)))
+          "order the certificate of \(record.name)", IngressErrand.orderCertificate(record.order))
         guard case .ordered(let outcome) = reply?.result else { continue }
         record.end(with: outcome, at: now)
       } else {

@@ -1,5 +1,4 @@
 import Basics
-import ControllerKit
 import KubernetesObjects
 import Membership
 import PlainText

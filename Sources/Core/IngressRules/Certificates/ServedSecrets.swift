@@ -60,9 +60,8 @@ struct ServedSecrets {
   /// Raises an alert if the certificate in a Secret is in the last sixth of its life.
   static func announceEnd(of secret: Secret, _ advice: Handover, _ pass: inout ControllerPass) {
     let metadata = secret.metadata
-    let errand = Errand.ingress(
-      .readCertificate(
-        ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion))
+    let errand = IngressErrand.readCertificate(
+      ofSecret: metadata.name, namespace: metadata.namespace, version: metadata.resourceVersion)
     let reply = pass.ask("read the certificate in \(secret.fullName)", errand)
     guard case .validity(let valid?) = reply?.result else { return }
     let lifetime = valid.upperBound - valid.lowerBound

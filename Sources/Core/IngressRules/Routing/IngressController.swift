@@ -94,7 +94,8 @@ package struct IngressController: Controller {
           fix: "muster set load-balancer=on \(SettingKey.pool)=FIRST-LAST"))
     }
     let reply = pass.ask(
-      "connect to the ingress", .connect(first, port: 80), every: .seconds(hasAnswered ? 10 : 1))
+      "connect to the ingress", HostErrand.connect(first, port: 80),
+      every: .seconds(hasAnswered ? 10 : 1))
     hasAnswered = reply?.result == .accepts(true)
     guard hasAnswered else {
       return .fails(objects.alert("the ingress does not answer at \(first), port 80", pass))

@@ -82,7 +82,7 @@ struct TraefikObservation {
     _ api: TraefikAPI, among running: AddOnPods, _ pass: inout ControllerPass
   ) {
     let reply = pass.ask(
-      "ask Traefik for its routes", .ingress(.listRoutes(ofOneOf: pods, path: api.routesPath)),
+      "ask Traefik for its routes", IngressErrand.listRoutes(ofOneOf: pods, path: api.routesPath),
       every: interval(at: pass.now))
     guard let reply else { return }
     switch reply.result {
@@ -102,7 +102,7 @@ struct TraefikObservation {
   func errors(_ pass: inout ControllerPass) -> TraefikLog {
     guard let reading else { return log }
     let reply = pass.ask(
-      "read the log of Traefik", .ingress(.readLog(ofPod: reading.pod)), since: reading.time)
+      "read the log of Traefik", IngressErrand.readLog(ofPod: reading.pod), since: reading.time)
     var all = log
     // Without an answer, the problem's advice is to read that log.
     if case .log(let latest) = reply?.result { all.merge(latest) }

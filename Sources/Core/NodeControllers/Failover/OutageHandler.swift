@@ -190,7 +190,7 @@ struct OutageHandler: Sendable {
     // the longest of their times, but no claim holds the others up for longer than a reboot may.
     let mayBoot = coming.contains { !hasBeenDown(for: min($0.delay, Trouble.absenceLimit)) }
     if mayRunHook, !mayBoot, !pods.isEmpty || isOverdue {
-      let errand = Errand.switchOff(member.id, outage: outage.index)
+      let errand = FailoverErrand.switchOff(member.id, outage: outage.index)
       switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
       case .switchedOff:
         let event = FailoverEvent.fenced(member.id, outage: outage.index)

@@ -54,7 +54,7 @@ struct WebhookController: Controller {
     }
     let reply = pass.ask(
       "connect to the webhook at \(address), port \(group.backend.port)",
-      .connectToService(address, port: group.backend.port),
+      HostErrand.connectToService(address, port: group.backend.port),
       every: observation.failure == nil ? Self.pauseAfterSuccess : Self.pauseAfterFailure,
       since: observation.changedAt)
     guard case .accepts(let accepts) = reply?.result else { return observation }

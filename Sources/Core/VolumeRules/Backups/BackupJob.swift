@@ -94,7 +94,7 @@ struct BackupJob {
       volumes.isEmpty ? .saveCluster(round: round) : .saveVolumes(round: round, volumes)
     let subject = volumes.first?.claim ?? "the cluster"
     let reply = pass.ask(
-      "save \(subject) in round \(round)", .volume(.volumeJob(job, on: member.id)))
+      "save \(subject) in round \(round)", VolumeErrand.volumeJob(job, on: member.id))
     if case .jobEnded(let result) = reply?.result { return result }
     return reply?.failure.map { VolumeJobResult(problem: "\($0)") }
   }

@@ -50,7 +50,7 @@ struct FrequentBackups {
       if question.isUnchanged == nil {
         let reply = pass.ask(
           "compare \(dueBackups.title(of: names[0])) with its backup",
-          .volume(.compare(volumes: names, round: round, on: member.id)), since: question.asked)
+          VolumeErrand.compare(volumes: names, round: round, on: member.id), since: question.asked)
         question.isUnchanged = reply.map { $0.failure == nil && $0.result == .isUnchanged(true) }
       }
       questions[names[0]] = question

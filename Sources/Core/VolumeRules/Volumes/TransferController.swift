@@ -298,12 +298,12 @@ struct TransferController: Controller {
     // A restored log may name a node that lacks the volume. Then the old directory is the only one.
     let search = pass.ask(
       "look for the volume \(volume) on \(home.name)",
-      .volume(.findDirectory(volume: volume, on: home.id)))
+      VolumeErrand.findDirectory(volume: volume, on: home.id))
     guard case .directory = search?.result else { return }
     for member in former {
       _ = pass.ask(
         "move the old folder of the volume \(volume) on \(member.name) to the trash",
-        .volume(.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id)))
+        VolumeErrand.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id))
     }
   }
 }

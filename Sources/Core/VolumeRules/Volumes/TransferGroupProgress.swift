@@ -61,7 +61,7 @@ struct TransferGroupProgress {
         volumes: own.map(\.volume), group: group, stage: stage, step: index)
       let reply = pass.ask(
         "bring the data of \(own[0].claim) to \(pass.cluster.name(of: node)) (\(stage.rawValue))",
-        .volume(.volumeJob(job, on: node)))
+        VolumeErrand.volumeJob(job, on: node))
       var problem = reply?.failure?.description
       if case .jobEnded(let result) = reply?.result {
         if result.problem == nil { continue }

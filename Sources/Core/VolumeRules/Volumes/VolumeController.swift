@@ -175,7 +175,7 @@ struct VolumeController: Controller {
     else { return nil }
     let reply = pass.ask(
       "make a folder for the claim \(claim.fullName) on \(member.name)",
-      .volume(.makeDirectory(volume: claim.plannedVolume, on: member.id)))
+      VolumeErrand.makeDirectory(volume: claim.plannedVolume, on: member.id))
     guard case .directory(let path) = reply?.result else { return reply?.failure }
 
     var volume = PersistentVolume.made(for: claim, named: claim.plannedVolume, on: member.name)
@@ -213,7 +213,7 @@ struct VolumeController: Controller {
     // The operator may just have rescued it.
     var steps: [PlannedChange.Step] = [.write(.requireUnchanged, volume)]
     if let member {
-      steps.append(.errand(.volume(.trashDirectory(volume: volume.fullName, on: member.id))))
+      steps.append(.errand(VolumeErrand.trashDirectory(volume: volume.fullName, on: member.id)))
     }
     steps.append(.write(.delete, volume))
     pass.change("delete the volume of \(volume.claim) on \(volume.node)", steps: steps)
@@ -227,7 +227,7 @@ struct VolumeController: Controller {
     var steps: [PlannedChange.Step] = []
     if volume.isToBeDeleted, let member {
       steps.append(.write(.requireUnchanged, volume))
-      steps.append(.errand(.volume(.trashDirectory(volume: volume.fullName, on: member.id))))
+      steps.append(.errand(VolumeErrand.trashDirectory(volume: volume.fullName, on: member.id)))
     }
     var free = volume
     free.hasFinalizer = false
@@ -250,7 +250,7 @@ struct VolumeController: Controller {
     }
     let reply = pass.ask(
       "look for the volume \(volume.fullName) on \(member.name)",
-      .volume(.findDirectory(volume: volume.fullName, on: member.id)),
+      VolumeErrand.findDirectory(volume: volume.fullName, on: member.id),
       every: volume.isLost ? Self.searchInterval : nil, since: round)
     guard let result = reply?.result else { return }
     pass.update(volume, to: "note whether \(member.name) has the volume \(volume.fullName)") {

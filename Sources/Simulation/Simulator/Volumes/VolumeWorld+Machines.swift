@@ -6,6 +6,7 @@ import KubernetesObjects
 import Membership
 import Projections
 import Raft
+import VolumeRules
 
 /// A node of a `VolumeWorld`.
 final class VolumeMachine {
@@ -70,20 +71,22 @@ extension VolumeWorld {
   }
 
   /// Returns nil while a job runs.
-  func answer(_ errand: Errand) -> ChangeOutcome? {
-    if case .volume(.findDirectory(let volume, let id)) = errand, let machine = machine(id) {
-      return .answered(
+  func answer(_ errand: any Errand) -> ChangeOutcome? {
+    func answered(_ answer: VolumeErrand.Answer) -> ChangeOutcome { .answered(answer) }
+    let errand = errand as? VolumeErrand
+    if case .findDirectory(let volume, let id) = errand, let machine = machine(id) {
+      return answered(
         machine.directories[volume] == nil ? .noDirectory : .directory(path: "/" + volume))
     }
-    if case .volume(.compare(let volumes, let round, let id)) = errand, let machine = machine(id) {
+    if case .compare(let volumes, let round, let id) = errand, let machine = machine(id) {
       let isUnchanged = volumes.allSatisfy { volume in
         guard let copy = machine.savedCopies[volume], copy.round == round else { return false }
         return copy.version == machine.directories[volume] || bug == .changesAreOverlooked
       }
       if isUnchanged { counts["found unchanged", default: 0] += 1 }
-      return .answered(.isUnchanged(isUnchanged))
+      return answered(.isUnchanged(isUnchanged))
     }
-    guard case .volume(.volumeJob(let job, let id)) = errand, let machine = machine(id) else {
+    guard case .volumeJob(let job, let id) = errand, let machine = machine(id) else {
       return .failed(.other("it does not answer"))
     }
     guard let work = machine.jobs.last(where: { $0.job == job }) else {
@@ -95,7 +98,7 @@ extension VolumeWorld {
       machine.jobs.removeAll { $0 === work }
       return .failed(.other(problem))
     }
-    return .answered(.jobEnded(work.result))
+    return answered(.jobEnded(work.result))
   }
 
   func work(on machine: VolumeMachine) {

@@ -1,15 +1,36 @@
+import AddOnControllers
 import Basics
 import ControllerKit
 import ControllerLoop
 import Fakes
+import IngressRules
+import LoadBalancerRules
 import Membership
+import NodeControllers
 import Platform
 import Projections
 import Replication
 import TraefikReports
+import VolumeRules
 
 /// The node on which controllers run, with its log and the other machines.
 final class FakeHost: ControllerHost {
+  /// The outcomes of some errands.
+  struct Results {
+    fileprivate var byErrand: [ErrandKey: Result<any Sendable, Failure>] = [:]
+
+    subscript<Kind: Errand>(errand: Kind) -> Result<Kind.Answer, Failure>? {
+      get {
+        switch byErrand[ErrandKey(errand)] {
+        case .success(let answer): (answer as? Kind.Answer).map { .success($0) }
+        case .failure(let failure): .failure(failure)
+        case nil: nil
+        }
+      }
+      set { byErrand[ErrandKey(errand)] = newValue?.map { $0 as any Sendable } }
+    }
+  }
+
   struct State {
     /// n1 is the control plane, n2 and n3 are workers.
     var members = [member(1), member(2), member(3)]
@@ -28,7 +49,7 @@ final class FakeHost: ControllerHost {
     var missing: [NodeID] = []
     var areVolumesUnchanged = false
     /// Answers in place of the usual ones.
-    var results: [Errand: Result<ErrandResult, Failure>] = [:]
+    var results = Results()
     /// What Traefik lists; nil while it does not answer.
     var routes: [TraefikRoute]?
     /// Takes the place of that list, for routes that follow the objects.
@@ -39,7 +60,7 @@ final class FakeHost: ControllerHost {
   }
 
   let signals = [VersionSignal()]
-  let errands = Shared<[Errand]>([])
+  let errands = Shared<[any Errand]>([])
   private let shared = Shared(State())
   private let clock: FakeClock
 
@@ -116,27 +137,58 @@ final class FakeHost: ControllerHost {
     }
   }
 
-  func run(_ errand: Errand) throws -> ErrandResult {
+  /// Returns the errands of one type that it was given, in order.
+  func asked<Kind: Errand>(_ type: Kind.Type) -> [Kind] { errands.value.compactMap { $0 as? Kind } }
+
+  func wasAsked<Kind: Errand>(_ errand: Kind) -> Bool { asked(Kind.self).contains(errand) }
+
+  func run(_ errand: any Errand) throws -> any Sendable {
     errands.withLock { $0.append(errand) }
-    if let result = state.results[errand] { return try result.get() }
-    return switch errand {
-    case .volume(.makeDirectory(let volume, _)), .volume(.findDirectory(let volume, _)):
-      .directory(path: "/volumes/" + volume)
-    case .volume(.trashDirectory): .noDirectory
-    case .volume(.compare): .isUnchanged(state.areVolumesUnchanged)
-    case .volume(.volumeJob(let job, _)): .jobEnded(VolumeJobResult(saved: saved(by: job)))
-    case .switchOff: .notSwitchedOff(problem: nil)
-    case .ingress(.readCertificate): .validity(nil)
-    case .ingress(.listRoutes):
-      try (state.currentRoutes?() ?? state.routes).map { .routes($0, pod: "traefik") }
-        ?? .noAnswer("refused")
-    case .ingress(.readLog): .log(state.traefikLog)
-    case .listPorts: .ports(MachinePorts())
-    case .probe: .addressIsFree(true)
+    if let result = state.results.byErrand[ErrandKey(errand)] { return try result.get() }
+    switch errand {
+    case let errand as HostErrand: return answer(errand)
+    case let errand as VolumeErrand: return answer(errand)
+    case let errand as IngressErrand: return try answer(errand)
+    case let errand as LoadBalancerErrand: return answer(errand)
+    case is FailoverErrand: return FailoverErrand.Answer.notSwitchedOff(problem: nil)
+    case is AddOnErrand:
+      return AddOnErrand.Answer.ca(certificates: "CA \(errands.value.count)", root: "root")
+    default: throw Failure("the fake cannot run \(errand)")
+    }
+  }
+
+  private func answer(_ errand: HostErrand) -> HostErrand.Answer {
+    switch errand {
     case .resolve(let host): .resolved(host)
     case .connect, .connectToService: .accepts(true)
-    case .ingress(.orderCertificate(let order)): .ordered(try state.ca(order))
-    case .readKubeletCA: .ca(certificates: "CA \(errands.value.count)", root: "root")
+    }
+  }
+
+  private func answer(_ errand: VolumeErrand) -> VolumeErrand.Answer {
+    switch errand {
+    case .makeDirectory(let volume, _), .findDirectory(let volume, _):
+      .directory(path: "/volumes/" + volume)
+    case .trashDirectory: .noDirectory
+    case .compare: .isUnchanged(state.areVolumesUnchanged)
+    case .volumeJob(let job, _): .jobEnded(VolumeJobResult(saved: saved(by: job)))
+    }
+  }
+
+  private func answer(_ errand: IngressErrand) throws -> IngressErrand.Answer {
+    switch errand {
+    case .readCertificate: .validity(nil)
+    case .listRoutes:
+      try (state.currentRoutes?() ?? state.routes).map { .routes($0, pod: "traefik") }
+        ?? .noAnswer("refused")
+    case .readLog: .log(state.traefikLog)
+    case .orderCertificate(let order): .ordered(try state.ca(order))
+    }
+  }
+
+  private func answer(_ errand: LoadBalancerErrand) -> LoadBalancerErrand.Answer {
+    switch errand {
+    case .listPorts: .ports(MachinePorts())
+    case .probe: .addressIsFree(true)
     }
   }
 }
