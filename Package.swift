@@ -225,17 +225,16 @@ let layers: [Target] = [
   library(
     "Sources/Node/AgentAPI",
     [
-      "Basics", "Certificates", "EventHistory", "EventLog", "Membership", "NetworkPolicies",
-      "NodeFiles", "NodeOptions", "ObjectArchive", "PlainText", "Platform", "Projections", "Schema",
-      "Transport", "YAML", "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat",
-      "NIOHTTP1",
+      "Basics", "Certificates", "EventHistory", "EventLog", "Membership", "NodeFiles",
+      "NodeOptions", "PlainText", "Platform", "Projections", "Schema", "Transport", "YAML",
+      "AsyncHTTPClient", "Crypto", "NIOCore", "NIOFoundationEssentialsCompat", "NIOHTTP1",
     ]),
   // What commands print, from a live state or from history.
   library(
     "Sources/Node/Reports",
     [
-      "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "ObjectArchive",
-      "PlainText", "Platform", "Projections", "Schema", "YAML",
+      "AgentAPI", "Basics", "EventHistory", "EventLog", "Membership", "NodeFiles", "PlainText",
+      "Platform", "Projections", "Schema", "YAML",
     ]),
   // Runs a `DatastoreReplica` with its threads and files. Never knows the membership, only a
   // `DatastoreHost`.
@@ -272,8 +271,8 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/PodNetwork",
     [
-      "AgentAPI", "Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles",
-      "PlainText", "Platform",
+      "Basics", "KubernetesObjects", "Membership", "NetworkPolicies", "NodeFiles", "PlainText",
+      "Platform",
     ]),
   // Tries what a pod does, and judges the outcomes. Never knows the log, or what else runs.
   library(
@@ -310,8 +309,8 @@ let layers: [Target] = [
   library(
     "Sources/Kubernetes/Volumes",
     [
-      "AgentAPI", "Basics", "CLinux", "Components", "EventHistory", "Membership", "NodeFiles",
-      "PlainText", "Platform", "Projections", "YAML", "Crypto",
+      "Basics", "CLinux", "Components", "EventHistory", "Membership", "NodeFiles", "PlainText",
+      "Platform", "Projections", "YAML", "Crypto",
     ]),
   // Shows a state as objects of Kubernetes. Never knows a connection.
   library(
@@ -347,7 +346,7 @@ let layers: [Target] = [
     [
       "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop", "KubernetesClient",
       "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "PlainText",
-      "Platform", "Projections", "VolumeRules", "Volumes", "Logging", "NIOCore",
+      "Platform", "Projections", "VolumeRules", "Volumes", "Logging", "NIOCore", "NIOHTTP1",
     ]),
   library(
     "Sources/Agent/IngressFeature",
@@ -355,6 +354,7 @@ let layers: [Target] = [
       "AgentAPI", "Basics", "Certificates", "ControllerKit", "EventHistory", "IngressRules",
       "KubernetesClient", "KubernetesObjects", "Membership", "NodeFiles", "NodeKit", "NodeOptions",
       "PlainText", "Platform", "Projections", "TraefikReports", "YAML", "Crypto", "Logging",
+      "NIOHTTP1",
     ]),
   library(
     "Sources/Agent/NetworkFeature",
@@ -362,26 +362,26 @@ let layers: [Target] = [
       "AddOnControllers", "AgentAPI", "Basics", "Components", "ControllerKit", "ControllerLoop",
       "KubernetesClient", "KubernetesObjects", "LoadBalancerRules", "Membership", "NetworkPolicies",
       "NodeFiles", "NodeKit", "NodeOptions", "Platform", "PodNetwork", "Probes", "Projections",
-      "Logging", "NIOCore",
+      "Logging", "NIOCore", "NIOHTTP1",
     ]),
   library(
     "Sources/Agent/SoftwareFeature",
     [
       "AgentAPI", "Basics", "Components", "Distribution", "Membership", "NodeFiles", "NodeKit",
-      "NodeOptions", "PlainText", "Platform", "Projections", "Logging",
+      "NodeOptions", "PlainText", "Platform", "Projections", "Logging", "NIOHTTP1",
     ]),
   library(
     "Sources/Agent/ObjectHistoryFeature",
     [
       "AgentAPI", "Basics", "ControllerKit", "Datastore", "EventHistory", "Hooks", "Membership",
       "NodeFiles", "NodeKit", "NodeOptions", "ObjectArchive", "PlainText", "Platform",
-      "Projections", "Reports", "Logging",
+      "Projections", "Logging", "NIOHTTP1",
     ]),
   library(
     "Sources/Agent/NotifyFeature",
     [
       "AgentAPI", "Basics", "Membership", "NodeFiles", "NodeKit", "NodeOptions", "Notifications",
-      "PlainText", "Platform", "Projections", "Logging",
+      "PlainText", "Platform", "Projections", "Logging", "NIOHTTP1",
     ]),
   // The acts of a node's life, each with its rules, steps and messages. Never knows `RunningNode`.
   library(
@@ -409,11 +409,11 @@ let layers: [Target] = [
       "AddOnControllers", "AgentAPI", "Basics", "Certificates", "Components", "ControllerKit",
       "ControllerLoop", "DatastoreNode", "Distribution", "EventHistory", "EventLog", "Hooks",
       "IngressFeature", "IngressRules", "KubernetesClient", "KubernetesObjects", "Lifecycle",
-      "LoadBalancerRules", "Membership", "MicroK8s", "Monitoring", "NodeChanges", "NodeControllers",
-      "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Notifications", "NotifyFeature",
-      "PlainText", "Platform", "PodNetwork", "Projections", "Proxy", "Raft", "Replication",
-      "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Transport", "WorkerProxy",
-      "Logging", "NIOCore", "NIOPosix",
+      "LoadBalancerRules", "Membership", "MicroK8s", "Monitoring", "NetworkFeature", "NodeChanges",
+      "NodeControllers", "NodeFiles", "NodeKit", "NodeOptions", "NodeRuntime", "Notifications",
+      "NotifyFeature", "PlainText", "Platform", "PodNetwork", "Projections", "Proxy", "Raft",
+      "Replication", "Reports", "Schema", "SoftwareFeature", "StorageFeature", "Transport",
+      "WorkerProxy", "Logging", "NIOCore", "NIOHTTP1", "NIOPosix",
     ]),
   // The handlers of the routes, and the read-only Kubernetes API.
   library(
@@ -521,10 +521,11 @@ let layers: [Target] = [
     "Sources/Programs/muster",
     [
       "Agent", "AgentAPI", "Backup", "Basics", "CLinux", "Components", "DatastoreCopy",
-      "Distribution", "Doctor", "EventHistory", "KubernetesObjects", "Membership",
-      "NetworkPolicies", "NodeChanges", "NodeFiles", "NodeOptions", "ObjectArchive", "PastObjects",
-      "PlainText", "Platform", "PodNetwork", "Projections", "Reports", "SettingInput", "Volumes",
-      "WorkerProxy", "YAML", "ArgumentParser", "NIOCore", "NIOPosix",
+      "Distribution", "Doctor", "EventHistory", "KubernetesObjects", "Membership", "NetworkFeature",
+      "NetworkPolicies", "NodeChanges", "NodeCommands", "NodeFiles", "NodeOptions", "ObjectArchive",
+      "ObjectHistoryFeature", "PastObjects", "PlainText", "Platform", "PodNetwork", "Projections",
+      "Reports", "SettingInput", "SoftwareFeature", "StorageFeature", "Volumes", "WorkerProxy",
+      "YAML", "ArgumentParser", "NIOCore", "NIOPosix",
     ]),
   program("Sources/Programs/muster-sim", ["FailoverSimulator", "Raft", "Scenarios", "Simulator"]),
   // Without package access, it sees Raft as other packages do.

@@ -2,6 +2,7 @@ import AgentAPI
 import Membership
 import NodeKit
 import Platform
+import PodNetwork
 import Projections
 
 /// Claims a range for the pods of this node, and follows the ranges of all nodes.

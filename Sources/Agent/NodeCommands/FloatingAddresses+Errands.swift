@@ -1,4 +1,3 @@
-import AgentAPI
 import LoadBalancerRules
 import Membership
 import Platform

@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 import Basics
 import Components
 import Glibc

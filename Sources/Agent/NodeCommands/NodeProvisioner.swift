@@ -5,6 +5,7 @@ import Distribution
 import Hooks
 import Logging
 import Membership
+import NetworkFeature
 import NodeChanges
 import NodeFiles
 import NodeKit

@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 package import Basics
 import Components
 import Logging

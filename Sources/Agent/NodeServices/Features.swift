@@ -11,7 +11,7 @@ extension NodeAccess {
   package func makeFeatures() -> [any AgentFeature] {
     [
       PodNetworkFeature(self), Software(self), Storage(self), IngressTools(self),
-      ObjectHistory(self, volumes: VolumeCalls(self).perform), Notify(self),
+      ObjectHistory(self, volumes: VolumeCalls(self).find), Notify(self),
     ]
   }
 }

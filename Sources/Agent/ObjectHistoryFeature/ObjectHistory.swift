@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 import EventHistory
 package import Membership
 import NodeFiles
@@ -7,7 +7,6 @@ import NodeOptions
 package import ObjectArchive
 import PlainText
 import Platform
-import Reports
 
 /// The archive of the changes of objects, and undo.
 package struct ObjectHistory: AgentFeature {
@@ -101,4 +100,5 @@ package struct ObjectHistory: AgentFeature {
 }
 
 /// Has a member look for the directory of a volume, and returns its path; empty if there is none.
-package typealias VolumeFinder = @Sendable (VolumeRequest, Member) async throws -> String
+package typealias VolumeFinder =
+  @Sendable (_ volume: String, Member, _ takesFromTrash: Bool) async throws -> String

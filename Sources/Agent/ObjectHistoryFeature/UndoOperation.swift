@@ -33,7 +33,7 @@ struct UndoOperation: FeatureOperation {
     let place = cluster.setup.volumes.placements[volume]?.value.node ?? name
     guard let member = Member.named(place, in: cluster) else { return "" }
     do {
-      let path = try await volumes(VolumeRequest(.look, volume), member)
+      let path = try await volumes(volume, member, false)
       return path.isEmpty ? "" : place
     } catch {
       throw Failure(
@@ -107,7 +107,7 @@ struct UndoOperation: FeatureOperation {
     _ = try writing.next(in: try await node.objects.confirmedSnapshot())
     for (volume, name) in undo.volumes.sorted(by: { $0.key < $1.key }) {
       guard let member = Member.named(name, in: cluster),
-        try await !volumes(VolumeRequest(.find, volume), member).isEmpty
+        try await !volumes(volume, member, true).isEmpty
       else { throw Failure("\(name) has lost the volume \(volume) meanwhile", .refused) }
     }
     while let request = try writing.next(in: try await node.objects.confirmedSnapshot()) {

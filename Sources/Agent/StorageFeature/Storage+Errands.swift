@@ -5,6 +5,7 @@ package import NodeKit
 import Platform
 import Projections
 import VolumeRules
+import Volumes
 
 extension Storage {
   package func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)? {

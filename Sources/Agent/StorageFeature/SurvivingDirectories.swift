@@ -7,6 +7,7 @@ import PlainText
 import Platform
 import Projections
 import VolumeRules
+import Volumes
 
 /// The directories on the nodes that a restore passes over, although they may have later writes.
 struct SurvivingDirectories {

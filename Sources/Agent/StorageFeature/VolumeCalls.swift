@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 import Basics
 import Components
 import KubernetesClient
@@ -25,12 +25,19 @@ package struct VolumeCalls: FeatureOperation {
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
   /// Has a node act on a volume's directory, and returns its path; empty if there is none.
-  package func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
+  func perform(_ request: VolumeRequest, on member: Member) async throws -> String {
     let path = try await agent.call(API.volume(request), at: member, timeout: .seconds(5)) {
       try await VolumeDirectories(directory).perform(request, at: .now)
     }
     if request.action == .make { try Self.check(path, endsIn: request.name, from: member.name) }
     return path
+  }
+
+  /// Has a node look for a volume's directory, and returns its path; empty if there is none.
+  package func find(_ volume: String, on member: Member, takesFromTrash: Bool) async throws
+    -> String
+  {
+    try await perform(VolumeRequest(takesFromTrash ? .find : .look, volume), on: member)
   }
 
   /// Returns whether some volumes are known to have had no writes since their backups.

@@ -13,6 +13,7 @@ import PlainText
 import Platform
 import Projections
 import VolumeRules
+import Volumes
 
 /// Finishes a `muster restore` from a target: each volume comes back from its backup once a machine
 /// with the name of its node has joined, and lacks it. That happens once, and replaces nothing.

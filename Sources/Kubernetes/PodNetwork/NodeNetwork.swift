@@ -1,6 +1,5 @@
 // Brings the kernel in line with a `NetworkLayout`. All of it stays when the agent ends.
 
-package import AgentAPI
 package import Basics
 import Glibc
 package import Membership

@@ -1,4 +1,3 @@
-package import AgentAPI
 import Membership
 package import Platform
 

@@ -1,6 +1,5 @@
 // What the volumes take of their disk, and the room for work beside them.
 
-package import AgentAPI
 package import Basics
 import Glibc
 import Membership

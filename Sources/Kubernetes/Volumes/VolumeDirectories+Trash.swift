@@ -1,6 +1,5 @@
 // Lists and empties the trash.
 
-package import AgentAPI
 package import Basics
 import Glibc
 import Membership

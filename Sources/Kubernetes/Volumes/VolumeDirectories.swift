@@ -1,4 +1,3 @@
-package import AgentAPI
 package import Basics
 import Components
 import Glibc

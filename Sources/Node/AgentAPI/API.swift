@@ -1,11 +1,10 @@
-// Every route of an agent: its method, path and types, and who may call it. Servers and clients
-// know routes only from here, and the server checks the access before a handler runs.
+// The routes of an agent: the method, path and types of each, and who may call it. A feature adds
+// its own in one file, such as VolumeRoutes.swift. Servers and clients know routes only from these
+// files, and the server checks the access before a handler runs.
 
 package import Membership
 import NIOHTTP1
-package import NetworkPolicies
 package import NodeOptions
-package import ObjectArchive
 package import Projections
 
 /// The routes of the admin socket and the cluster port.
@@ -113,11 +112,6 @@ package enum API {
   package static let role = Get<RoleAnswer>(.GET, "/v1/role", .peer)
   package static let reach = Route<ReachRequest, ReachAnswer>(.POST, "/v1/reach", .peer)
   package static let arbiter = Route<Nothing, Nothing>(.POST, "/v1/arbiter", .peer, on: .cluster)
-  /// For each channel of messages, whether this server has a quorum or has reported its loss.
-  package static let quorumNews = Get<[String: String]>(
-    .GET, "/v1/notifications/quorum", .peer, on: .cluster)
-  /// Whether this machine's processors are starved.
-  package static let isStarved = Get<Bool>(.GET, "/v1/starved", .controlPlane, on: .cluster)
   /// The caller says whether it stops in order, or runs again.
   package static let stops = Route<Bool, Nothing>(.POST, "/v1/stops", .member, on: .cluster)
   /// Succeeds once this server's disks have taken a write.
@@ -157,7 +151,10 @@ package enum API {
     .POST, "/v1/settings/discard-own", .controlPlane, on: .cluster)
   package static let drain = Route<MaintenanceRequest, ProgressLine>(
     .POST, "/v1/nodes/drain", .local)
+  /// The warnings of the drain that the change `suppose` brings to the node `node`.
+  package static let drainPlan = Get<[String]>(.GET, "/v1/drain-plan", .local)
   package static let flags = Get<FlagList>(.GET, "/v1/kubernetes/flags", .local)
+  package static let apiServers = Get<APIServerList>(.GET, "/v1/kubernetes/servers", .local)
   package static let addUser = Route<UserRequest, NewUser>(.POST, "/v1/users/team", .local)
   /// The user of `muster config`; nil if muster runs no Kubernetes, and so has no users.
   package static let configUser = Route<Nothing, ConfigUser?>(.POST, "/v1/users/config", .local)
@@ -174,111 +171,13 @@ package enum API {
   package static let takeStep = Route<StepRequest, StepOutcome>(
     .POST, "/v1/rollout/step", .peer, on: .cluster)
 
-  // MARK: Its programs and network
+  // MARK: Programs that a change of role or a feature needs
 
-  package static let program = Route<ProgramRequest, [UInt8]>(
-    .POST, "/v1/programs", .anyKey, on: .cluster)
   /// Has a worker fetch the programs of a server. The answer has those that are still missing.
   package static let completePrograms = Route<Nothing, [String]>(
     .POST, "/v1/programs/complete", .peer, on: .cluster)
-  /// Makes the agent fetch kubectl.
-  package static let fetchKubectl = Route<Nothing, [String]>(.POST, "/v1/programs/kubectl", .local)
   /// A part of restic or another tool, by the parameters `name` and `offset`.
   package static let tool = Get<[UInt8]>(.GET, "/v1/programs/restic", .member, on: .cluster)
-  /// The answer to a challenge of HTTP-01, for which the ingress asks.
-  package static let challenge = Get<String>(
-    .GET, "/.well-known/acme-challenge/:token", .anyone, on: .cluster)
-  /// A part of a `Tarball`, from the parameter `offset` on.
-  package static let tarball = Get<[UInt8]>(.GET, "/v1/archives/:digest", .member, on: .cluster)
-  /// Waits until the caller's rules differ from the parameter `version`; nil if they have not.
-  package static let policyRules = Get<PolicyUpdate?>(
-    .GET, "/v1/network-policy/rules", .member, on: .cluster)
-  /// Waits some seconds until the rules for a new pod of this node are in force.
-  package static let guardPod = Route<LocalPod, Nothing>(.POST, "/v1/network-policy/pods", .local)
-  /// With the parameters `from` and `to`.
-  package static let policyVerdict = Get<PolicyVerdict>(.GET, "/v1/network-policy/why", .local)
-  /// Waits for a change. The answer is nil if none came.
-  package static let ranges = Get<RangeTable?>(.GET, "/v1/ranges", .member, on: .cluster)
-  /// The name of the node with the id `node` if its probes answer those of the caller; else empty.
-  package static let probePeer = Get<String>(.GET, "/v1/probes/peer", .member, on: .cluster)
-  /// Whether the probes of this node answer those of the node with the id `node`.
-  package static let probesAnswer = Get<Bool>(.GET, "/v1/probes/answer", .peer, on: .cluster)
-  /// Why this node cannot encrypt; empty if it can.
-  package static let encryptionObstacle = Get<String>(
-    .GET, "/v1/encryption/obstacle", .peer, on: .cluster)
-  /// Fails if a member cannot encrypt.
-  package static let tryEncryptedPort = Route<PortTrialRequest, Nothing>(
-    .POST, "/v1/encryption/trial", .anyKey, on: .cluster)
-  /// The claims whose data is on the node of the parameter `node`.
-  package static let claims = Get<[String]>(.GET, "/v1/claims", .local)
-  /// The warnings of the drain that the change `suppose` brings to the node `node`.
-  package static let drainPlan = Get<[String]>(.GET, "/v1/drain-plan", .local)
-
-  // MARK: Volumes and their backups
-
-  package static let volume = Route<VolumeRequest, String>(
-    .POST, "/v1/volumes", .peer, on: .cluster)
-  /// With the parameter `claim`, only that volume and all of its backups.
-  package static let volumeList = Get<VolumeList>(.GET, "/v1/volumes/list", .local)
-  /// What the loss of the node of the parameter `node` costs, in a sentence; else empty.
-  package static let volumeStake = Get<String>(.GET, "/v1/volumes/stake", .local)
-  package static let changeVolumes = Route<VolumeChange, ProgressLine>(
-    .POST, "/v1/volumes/change", .local)
-  /// Waits until the claims of some volumes are bound, and their pods are scheduled.
-  package static let awaitVolumes = Route<[String], ProgressLine>(
-    .POST, "/v1/volumes/arrival", .local)
-  /// Whether some volumes have had no writes since their backups.
-  package static let areVolumesUnchanged = Route<VolumeComparison, Bool>(
-    .POST, "/v1/volumes/unchanged", .peer, on: .cluster)
-  package static let backUp = Route<RoundRequest, ProgressLine>(.POST, "/v1/backup/round", .local)
-  /// Starts a job unless it has begun, and waits some seconds. The answer is nil while it runs.
-  package static let volumeJob = Route<JobRequest, VolumeJobResult?>(
-    .POST, "/v1/volumes/job", .peer, on: .cluster)
-  /// With the parameter `volume`, only that one is measured, and for longer.
-  package static let volumeInventory = Get<VolumeInventory>(
-    .GET, "/v1/volumes/inventory", .peer, on: .cluster)
-  /// What a confirmed log says about the volume of the parameter `volume`.
-  package static let volumePlace = Get<VolumeLocation>(
-    .GET, "/v1/volumes/place", .member, on: .cluster)
-  /// The digest of its directory. Only for the node that it moves to.
-  package static let volumeDigest = Get<String>(.GET, "/v1/volumes/digest", .anyKey, on: .cluster)
-  /// What has changed in it since the pass of the parameter `since`. `pass` names this one.
-  package static let volumeChanges = Get<[UInt8]>(
-    .GET, "/v1/volumes/changes", .anyKey, on: .cluster)
-
-  // MARK: The archive of objects
-
-  /// Has the node archive all that has happened. The parameter `damaged` names a file to verify.
-  package static let updateArchive = Get<ArchiveReport>(.POST, "/v1/objects/update", .controlPlane)
-  /// The files that reach beyond the parameter `after`.
-  package static let archiveFiles = Get<[Segment]>(
-    .GET, "/v1/objects/files", .controlPlane, on: .cluster)
-  package static let archiveBlocks = Route<BlockRequest, [UInt8]>(
-    .POST, "/v1/objects/blocks", .controlPlane, on: .cluster)
-  package static let testify = Route<[AuthorQuery], [AuthorEvidence]>(
-    .POST, "/v1/objects/testimony", .controlPlane, on: .cluster)
-  /// The node that has the directory of the parameter `volume`, if only in its trash; else empty.
-  /// The parameter `node` says where the volume's object had it.
-  package static let volumeTrace = Get<String>(.GET, "/v1/volumes/trace", .local)
-  package static let undo = Route<UndoRequest, ProgressLine>(.POST, "/v1/objects/undo", .local)
-  /// The body is a key of the datastore.
-  package static let forget = Route<String, ProgressLine>(.POST, "/v1/objects/forget", .local)
-
-  // MARK: Dead machines and floating addresses
-
-  package static let fence = Route<FenceRequest, String>(.POST, "/v1/nodes/fence", .local)
-  package static let apiServers = Get<APIServerList>(.GET, "/v1/kubernetes/servers", .local)
-  /// Looks for the machines with these ids. The answer has the milliseconds since each was alive.
-  package static let survey = Route<[String], [String: Int64]>(
-    .POST, "/v1/survey", .peer, on: .cluster)
-  /// The caller is about to start its kubelet. It is refused while the caller is fenced.
-  package static let comeback = Route<Nothing, String>(.POST, "/v1/comeback", .member, on: .cluster)
-  package static let grants = Get<GrantList>(.GET, "/v1/addresses", .member, on: .cluster)
-  package static let renew = Route<RenewalRequest, RenewalAnswer>(
-    .POST, "/v1/addresses", .peer, on: .cluster)
-  /// With the parameters `address`, and `probe` to ask the link.
-  package static let fitness = Get<AddressFitness>(.GET, "/v1/addresses/fit", .peer, on: .cluster)
-  package static let ports = Get<MachinePorts>(.GET, "/v1/ports", .peer, on: .cluster)
 
   // MARK: MicroK8s's client, which has no key: the secret of an invitation admits it
 

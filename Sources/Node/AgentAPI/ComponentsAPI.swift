@@ -190,3 +190,15 @@ package struct CertificateList: Codable, Sendable {
     return TextTable(header: ["CERTIFICATE", "EXPIRES", "RENEWS"], rows: rows).render()
   }
 }
+
+/// Where clients outside the cluster reach the API.
+package struct APIServerList: Codable, Sendable {
+  /// The floating address, with its port.
+  package var shared: String?
+  /// The address of each node's API server, by name.
+  package var nodes: [String: String] = [:]
+  /// The setting `cluster-name`.
+  package var name: String?
+
+  package init() {}
+}

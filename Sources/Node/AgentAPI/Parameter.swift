@@ -1,4 +1,5 @@
-// The parameters of queries. Clients and servers know their names and spellings only from here.
+// The parameters of queries, with their names and spellings. A feature adds its own beside its
+// routes.
 
 package import Basics
 package import Membership
@@ -14,15 +15,14 @@ package struct Parameter<Value>: Sendable {
 }
 
 extension Parameter where Value == String {
-  private init(_ name: String) { self.init(name: name, write: { $0 }, read: { $0 }) }
+  /// Declares a parameter.
+  package init(_ name: String) { self.init(name: name, write: { $0 }, read: { $0 }) }
 
   package static let actor = Self("actor")
   package static let address = Self("address")
   /// Addresses with commas between them.
   package static let addresses = Self("addresses")
-  package static let claim = Self("claim")
   package static let component = Self("component")
-  package static let damagedFile = Self("damaged")
   package static let eventType = Self("type")
   package static let format = Self("format")
   package static let id = Self("id")
@@ -32,9 +32,6 @@ extension Parameter where Value == String {
   package static let pageKey = Self("key")
   package static let reason = Self("reason")
   package static let release = Self("release")
-  /// The two ends of a connection.
-  package static let source = Self("from")
-  package static let destination = Self("to")
   /// A verb of `muster what-if`.
   package static let suppose = Self("suppose")
   package static let version = Self("version")
@@ -42,7 +39,8 @@ extension Parameter where Value == String {
 }
 
 extension Parameter where Value == UInt64 {
-  private init(_ name: String) { self.init(name: name, write: { "\($0)" }, read: { UInt64($0) }) }
+  /// Declares a parameter.
+  package init(_ name: String) { self.init(name: name, write: { "\($0)" }, read: { UInt64($0) }) }
 
   package static let after = Self("after")
   package static let columns = Self("columns")
@@ -51,7 +49,6 @@ extension Parameter where Value == UInt64 {
   package static let index = Self("index")
   package static let limit = Self("limit")
   package static let offset = Self("offset")
-  package static let pass = Self("pass")
   package static let since = Self("since")
   package static let to = Self("to")
   package static let until = Self("until")
@@ -61,14 +58,13 @@ extension Parameter where Value == UInt64 {
 
 extension Parameter where Value == Bool {
   /// Releases have sent flags with different words, and each keeps its own.
-  private init(_ name: String, yes: String = "1", no: String = "0") {
+  package init(_ name: String, yes: String = "1", no: String = "0") {
     self.init(name: name, write: { $0 ? yes : no }, read: { ["1", "true", "yes"].contains($0) })
   }
 
   package static let brief = Self("brief")
   package static let colour = Self("colour")
   package static let consistent = Self("consistent")
-  package static let countsAliases = Self("aliases", yes: "yes", no: "no")
   package static let fetch = Self("fetch", yes: "true", no: "false")
   package static let follow = Self("follow")
   package static let force = Self("force")
@@ -80,19 +76,17 @@ extension Parameter where Value == Bool {
   package static let own = Self("own")
   package static let probe = Self("probe", yes: "true", no: "false")
   package static let reverse = Self("reverse")
-  package static let sets = Self("sets")
   package static let verify = Self("verify", yes: "true", no: "false")
   package static let withFiles = Self("files", yes: "true", no: "false")
 }
 
 extension Parameter where Value == NodeID {
-  private init(_ name: String) { self.init(name: name, write: { "\($0)" }, read: { NodeID($0) }) }
+  /// Declares a parameter.
+  package init(_ name: String) { self.init(name: name, write: { "\($0)" }, read: { NodeID($0) }) }
 
   /// The worker that passes a question on.
   package static let here = Self("here")
   package static let nodeID = Self("node")
-  /// Takes the place of `nodeID` in a question about probes over IPv6.
-  package static let ipv6NodeID = Self("ipv6-node")
 }
 
 extension Parameter where Value == Digest {

@@ -10,6 +10,7 @@ import NodeChanges
 import NodeFiles
 import PlainText
 import Platform
+import StorageFeature
 
 struct BackupCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -11,6 +11,7 @@ import NodeOptions
 import PlainText
 import Platform
 import Projections
+import StorageFeature
 import Volumes
 import YAML
 

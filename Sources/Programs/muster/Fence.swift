@@ -1,5 +1,6 @@
 import AgentAPI
 import ArgumentParser
+import NodeCommands
 
 struct Fence: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

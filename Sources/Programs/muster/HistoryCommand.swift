@@ -4,6 +4,7 @@ import Basics
 import Membership
 import NodeFiles
 import ObjectArchive
+import ObjectHistoryFeature
 import PastObjects
 import PlainText
 import Platform

@@ -11,6 +11,7 @@ import PlainText
 import Platform
 import Projections
 import Reports
+import SoftwareFeature
 
 struct Kubectl: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,6 +1,7 @@
 import AgentAPI
 import Glibc
 import Membership
+import NetworkFeature
 import NetworkPolicies
 import NodeFiles
 import Platform

@@ -5,9 +5,9 @@ import EventHistory
 import Membership
 import NodeFiles
 import ObjectArchive
+import ObjectHistoryFeature
 import PlainText
 import Platform
-import Reports
 
 /// This node's archive of objects. Commands read its files themselves, so they need no agent.
 struct NodeArchive {

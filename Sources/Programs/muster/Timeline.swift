@@ -4,6 +4,7 @@ import EventHistory
 import Membership
 import NodeFiles
 import ObjectArchive
+import ObjectHistoryFeature
 import PlainText
 import Platform
 import Projections

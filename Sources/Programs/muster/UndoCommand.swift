@@ -5,9 +5,11 @@ import KubernetesObjects
 import Membership
 import NodeFiles
 import ObjectArchive
+import ObjectHistoryFeature
 import PastObjects
 import PlainText
 import Platform
+import StorageFeature
 
 struct UndoCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

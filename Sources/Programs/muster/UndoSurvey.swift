@@ -6,6 +6,7 @@ import KubernetesObjects
 import Membership
 import NodeFiles
 import ObjectArchive
+import ObjectHistoryFeature
 import PastObjects
 import PlainText
 import Platform

@@ -9,6 +9,7 @@ import Membership
 import Platform
 import Projections
 import Reports
+import StorageFeature
 
 struct VolumeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import AgentAPI
 import ArgumentParser
 import EventHistory
 import Membership
+import NetworkFeature
 import NetworkPolicies
 import Platform
 import Projections

@@ -1,5 +1,5 @@
-// The routes come from the source of `API`, so a new one is tried without a change here. It has to
-// refuse a party, unless that party's list below has it.
+// The routes come from the sources of `API` and its extensions, so a new one is tried without a
+// change here. It has to refuse a party, unless that party's list below has it.
 
 import Foundation
 import Testing
@@ -26,9 +26,11 @@ extension Program {
 
     /// Prints each route that is not refused.
     private static let client = #"""
-      import http.client, json, re, ssl, sys
+      import http.client, json, pathlib, re, ssl, sys
       source, address, identity, *allowed = sys.argv[1:]
-      text = open(source).read()
+      files = [path.read_text('utf-8') for path in pathlib.Path(source).rglob('*.swift')]
+      declaration = r'(?ms)^(?:\w+ )?(?:enum|extension) API \{$.*?^\}'
+      text = ''.join(part for file in files for part in re.findall(declaration, file))
       routes = re.findall(r'static let (\w+) = [^=]*?\(\s*\.(\w+), "(.*?)", \.(\w+)', text)
       assert len(routes) == text.count('static let') > 100
       assert set(allowed) < {route[0] for route in routes}
@@ -52,7 +54,7 @@ extension Program {
         let node = try await sandbox.startNode("n1")
         let worker = try await sandbox.startNode("w1")
         try await node.admit(worker, worker: true)
-        let source = ReleaseTests.root.path + "/Sources/Node/AgentAPI/API.swift"
+        let source = ReleaseTests.root.path + "/Sources"
         let identity = worker.data + "-identity"
         try FileManager.default.copyItem(atPath: worker.data + "/identity", toPath: identity)
         func expectOnly(_ allowed: Set<String>, with identity: String, at server: Node) async throws

@@ -40,6 +40,11 @@ enum Architecture {
     let advice: String
   }
 
+  /// The files that add the routes of a feature to `API`.
+  static let routeFiles = PackageFiles.swiftFiles.filter { file in
+    file.path.hasSuffix("Routes.swift") && file.lines.contains { $0.text == "extension API {" }
+  }.map(\.path)
+
   static let confinements =
     [
       Confinement(
@@ -56,9 +61,9 @@ enum Architecture {
         within: "Sources/Agent/Lifecycle/", except: [],
         advice: "an act reaches the time and the machine only through its access to the node"),
       Confinement(
-        words: ["\"/v1/"], within: "Sources/", except: ["/AgentAPI/API.swift"],
+        words: ["\"/v1/"], within: "Sources/", except: ["/API.swift"] + routeFiles,
         looksIntoStrings: true,
-        advice: "routes are declared in API.swift"),
+        advice: "routes are declared in API.swift, or in the one file of their feature"),
       Confinement(
         words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: "Sources/Agent/",
         except: [],

@@ -1,4 +1,3 @@
-package import AgentAPI
 import Basics
 import Crypto
 import FoundationEssentials

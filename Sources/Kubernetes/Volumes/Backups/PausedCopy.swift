@@ -1,4 +1,3 @@
-import AgentAPI
 import Basics
 import Membership
 import NodeFiles

@@ -1,4 +1,3 @@
-import AgentAPI
 package import Basics
 import Membership
 import NodeFiles

@@ -1,4 +1,3 @@
-import AgentAPI
 import Basics
 import FoundationEssentials
 import Glibc

@@ -1,4 +1,3 @@
-import AgentAPI
 import Basics
 import CLinux
 import Glibc

@@ -76,7 +76,7 @@ struct RetentionTests {
       try node.addWork(for: "ObjectHistory")
       func start() -> KeeperBench {
         KeeperBench(
-          ObjectHistory(node) { _, _ in "" }.keepers(for: .controlPlane(node)),
+          ObjectHistory(node) { _, _, _ in "" }.keepers(for: .controlPlane(node)),
           clock: node.machine.clock)
       }
       var bench = start()

@@ -7,6 +7,7 @@ import Foundation
 import NodeFiles
 import NodeKit
 import Platform
+import SoftwareFeature
 import Testing
 
 @testable import Components

@@ -6,11 +6,14 @@ import Fakes
 import KubernetesClient
 import Logging
 import NIOCore
+import NetworkFeature
 import NetworkPolicies
 import NodeFiles
 import NodeKit
 import NodeOptions
 import Platform
+import PodNetwork
+import StorageFeature
 
 @testable import Components
 @testable import Membership

@@ -24,20 +24,6 @@ package struct RenewalRequest: Codable, Sendable {
   }
 }
 
-/// A holder's answer.
-package struct RenewalAnswer: Codable, Sendable {
-  /// The indexes of the grants that it has given up lately.
-  package var released: [UInt64] = []
-  /// Why it cannot keep an address, by address.
-  package var declined: [String: String] = [:]
-  /// Whether it is about to stop.
-  package var isResigning: Bool = false
-  /// Whether it waits for the lease of a previous holder to end.
-  package var isWaiting: Bool = false
-
-  package init() {}
-}
-
 /// The addresses that a majority has just granted to a node.
 package struct GrantList: Codable, Sendable {
   package struct Grant: Codable, Sendable {
@@ -63,16 +49,4 @@ package enum AddressFitness: String, Codable, Sendable {
   case stopping
   /// A machine answers for it already.
   case taken
-}
-
-/// Where clients outside the cluster reach the API.
-package struct APIServerList: Codable, Sendable {
-  /// The floating address, with its port.
-  package var shared: String?
-  /// The address of each node's API server, by name.
-  package var nodes: [String: String] = [:]
-  /// The setting `cluster-name`.
-  package var name: String?
-
-  package init() {}
 }

@@ -1,7 +1,4 @@
-// JSON types about the programs and the network of Kubernetes.
-
 package import Membership
-package import NetworkPolicies
 
 /// The nodes' parts of the pods' range, or what has changed of them.
 package struct RangeTable: Equatable, Sendable {
@@ -33,11 +30,6 @@ package struct RangeTable: Equatable, Sendable {
     version = change.version
     return replaced
   }
-
-  /// Asks for what has changed since this table.
-  package var requestForChanges: API.Get<RangeTable?> {
-    API.ranges.with(.incarnation, version.first ?? 0).with(.after, version.last ?? 0)
-  }
 }
 
 extension RangeTable: Codable {
@@ -67,47 +59,5 @@ extension RangeTable: Codable {
       Wire.Row(node: $0.node.description, address: $0.address, encryption: $0.encryption)
     }
     try Wire(version: version, isWhole: isWhole, ranges: rows).encode(to: encoder)
-  }
-}
-
-/// Asks a server for a few datagrams to WireGuard's port, from a machine that is about to join.
-package struct PortTrialRequest: Codable, Sendable {
-  /// The secret of its invitation.
-  package var token: String
-  /// The address with which it joins.
-  package var host: String
-
-  package init(token: String, host: String) {
-    self.token = token
-    self.host = host
-  }
-}
-
-/// Asks a control-plane node for a part of a program.
-package struct ProgramRequest: Codable, Sendable {
-  /// The secret of an invitation, from a node that is no member yet.
-  package var token: String?
-  /// As `ProgramSet.name`.
-  package var set: String
-  package var name: String
-  package var offset: Int64
-
-  package init(token: String?, set: String, name: String, offset: Int64) {
-    self.token = token
-    self.set = set
-    self.name = name
-    self.offset = offset
-  }
-}
-
-/// The rules for the pods of one node.
-package struct PolicyUpdate: Codable, Sendable {
-  /// A digest of the rules, which is the same on every control-plane node.
-  package var version: String
-  package var policy: NodePolicy
-
-  package init(version: String, policy: NodePolicy) {
-    self.version = version
-    self.policy = policy
   }
 }

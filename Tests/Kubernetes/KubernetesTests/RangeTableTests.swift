@@ -1,6 +1,6 @@
-import AgentAPI
 import Membership
 import Platform
+import PodNetwork
 import Testing
 
 @Suite struct RangeTableTests {

@@ -1,5 +1,6 @@
 import AgentAPI
 import Membership
+import StorageFeature
 import Testing
 
 @Suite("The parameters of queries") struct ParameterTests {

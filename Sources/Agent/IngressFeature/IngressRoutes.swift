@@ -1,0 +1,10 @@
+// The routes of the ingress.
+
+package import AgentAPI
+import NIOHTTP1
+
+extension API {
+  /// The answer to a challenge of HTTP-01, for which the ingress asks.
+  package static let challenge = Get<String>(
+    .GET, "/.well-known/acme-challenge/:token", .anyone, on: .cluster)
+}
