@@ -36,7 +36,8 @@ struct AddOnEnabler: NodeOperation {
     if begins(.ingress) { try await checkIngress(plan, in: cluster) }
     notes += try checkIngressNodes(plan, in: cluster)
     if begins(.metricsServer) { try await checkMetricsServer() }
-    if plan.changes.contains(Setting(AddOn.network.rawValue, "off")), cluster.setup.has(.dns) {
+    let endsNetwork = plan.changes.contains(Setting(AddOn.network.rawValue, isOn: false))
+    if endsNetwork, cluster.setup.has(.dns) {
       notes.append(
         "note: muster's DNS listens at port \(KubernetesNames.dnsPort) of the nodes. With another "
           + "network, NetworkPolicies must allow that in place of port 53 of the kube-dns pods. "
@@ -109,7 +110,7 @@ struct AddOnEnabler: NodeOperation {
     }
     let guardKey = SettingTable.rows.ingressGuard.name
     let isGuarded =
-      plan.changes.first { $0.key == guardKey }.map { $0.value != "off" }
+      plan.changes.first { $0.key == guardKey }.map { $0 != Setting(guardKey, isOn: false) }
       ?? cluster.setup[\.ingressGuard]
     if isGuarded,
       let open = IngressController.openSite(
@@ -223,7 +224,7 @@ extension RolloutPlan {
   }
 
   fileprivate func turnsOn(_ addOn: AddOn) -> Bool {
-    changes.contains(Setting(addOn.rawValue, "on"))
+    changes.contains(Setting(addOn.rawValue, isOn: true))
   }
 
   /// Returns the changes with which the pods of an add-on start anew.

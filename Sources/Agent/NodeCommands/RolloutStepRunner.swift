@@ -42,7 +42,7 @@ package struct RolloutStepRunner: NodeOperation {
       plan.directory = try await ProgramDistributor(access).path(of: set)
     }
     let release = try await ComponentCluster(agent).requireSupervisor().check(plan)
-    if plan.changes.contains(Setting(AddOn.dns.rawValue, "on")), file.role == .controlPlane {
+    if plan.changes.contains(Setting(AddOn.dns.rawValue, isOn: true)), file.role == .controlPlane {
       try await requireNoDNS()
     }
     for tarball in plan.tarballs {

@@ -44,6 +44,6 @@ struct DefaultsKeeper: Keeper {
       $0.record.hasKubernetes && !$0.runs(.apiserver)
     }
     return change.key == SettingKey.hardening && hasForeignServer
-      ? Setting(change.key, "off") : change
+      ? Setting(change.key, isOn: false) : change
   }
 }

@@ -16,7 +16,7 @@ struct DNSController: Controller {
     let setup = pass.cluster.setup
     guard setup.hasHadAddOns, let address = setup.ranges?.dnsAddress else { return }
     // A CoreDNS gets ready only with its rights, so they cannot wait for the end of the rollout.
-    let isOn = setup.expected(.dns) == "on"
+    let isOn = setup.expected(.dns) == true
 
     // CoreDNS acts as kube-proxy, which may read the rest.
     pass.keep(ClusterRole.self, named: Self.role, if: isOn) {

@@ -15,8 +15,8 @@ package struct MetricsServerController: Controller {
   package private(set) var condition: AddOnCondition = .init()
 
   package mutating func plan(_ pass: inout ControllerPass) {
-    guard let value = pass.cluster.setup.expected(.metricsServer) else { return }
-    let objects = AddOnObjects(name: Self.objectName, isWanted: value == "on")
+    guard let isOn = pass.cluster.setup.expected(.metricsServer) else { return }
+    let objects = AddOnObjects(name: Self.objectName, isWanted: isOn)
     keepRights(objects, &pass)
     let service: JSONValue = [
       "selector": objects.selector, "ports": [["name": "https", "port": 443, "targetPort": 10250]],

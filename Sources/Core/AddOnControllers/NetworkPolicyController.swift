@@ -19,9 +19,9 @@ package struct NetworkPolicyController: Controller {
 
   package mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
-    guard setup.expected(.network).map({ $0 != "off" }) == true else { return forget() }
+    guard setup.expected(.network) == true else { return forget() }
     guard let policies = pass.list(NetworkPolicy.all) else { return forget() }
-    guard setup.expected(.networkPolicy) == "on" else {
+    guard setup.expected(.networkPolicy) == true else {
       if !policies.isEmpty { pass.alerts.append(Self.alert(ignoring: policies.names)) }
       return forget()
     }

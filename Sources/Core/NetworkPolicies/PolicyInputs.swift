@@ -62,7 +62,7 @@ package struct PolicyInputs: Equatable, Sendable {
       namespace: "kube-system", name: "kube-dns", labels: ["k8s-app": "kube-dns"],
       addresses: machines.compactMap(\.amongPods.first),
       namedPorts: ["UDP/dns": [53], "TCP/dns-tcp": [53]])
-    dns = setup.expected(.dns) == "on" ? servers : nil
+    dns = setup.expected(.dns) == true ? servers : nil
   }
 
   /// The older policies of a namespace come first within its limits.

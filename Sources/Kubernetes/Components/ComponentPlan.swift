@@ -75,7 +75,7 @@ struct ComponentPlan: Sendable {
   /// Whether the rollout of this release's defaults has reached the node. What is new in the
   /// kubelet's configuration waits for that, so that an upgraded package restarts no kubelet.
   var hasDefaults: Bool { settings[SettingTable.rows.diskReserve.name] != nil }
-  var isHardened: Bool { settings[SettingKey.hardening] == "on" }
+  var isHardened: Bool { SettingTable.rows.hardening.value(in: settings) }
 
   /// Nil unless this is a kubelet that is told to offer more pods than it has addresses for.
   var addressShortage: AddressShortage? {

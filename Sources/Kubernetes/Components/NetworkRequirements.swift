@@ -28,7 +28,7 @@ package struct NetworkRequirements: Sendable {
 
   /// The settings `network-policy` and `probes`.
   package var hasPolicies: Bool { records.has(.networkPolicy) }
-  package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
+  package var hasProbes: Bool { SettingTable.rows.probes.value(in: records.settings(of: .kubelet)) }
 
   /// The settings `network.encryption` and `network.key-generation`.
   package var encryption: EncryptionMode {

@@ -36,7 +36,7 @@ package struct ProbeTargets: Sendable {
 
 extension Supervisor {
   /// Whether the setting `probes` is on.
-  package var hasProbes: Bool { records.settings(of: .kubelet)[SettingKey.probes] == "on" }
+  package var hasProbes: Bool { SettingTable.rows.probes.value(in: records.settings(of: .kubelet)) }
 
   /// Whether the node has probes. It is also true while the settings of a node with muster's
   /// programs are not known.

@@ -22,7 +22,7 @@ extension Supervisor {
     answer.version = programs.main?.release.description ?? records.release
     answer.problem = programs.problem?.text ?? (awaitsSettings ? settingsProblem : nil)
     if let settings = records.settings?[.apiserver] {
-      answer.isHardened = settings[SettingKey.hardening] == "on"
+      answer.isHardened = SettingTable.rows.hardening.value(in: settings)
       answer.encryptsSecrets =
         settings[SettingKey.secretsKey] != nil || settings[SettingKey.ownEncryption] != nil
     }

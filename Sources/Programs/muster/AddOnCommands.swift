@@ -32,7 +32,7 @@ struct AddOnOptions: ParsableArguments {
   func set(isOn: Bool) async throws {
     let asked = Set(names.map(Self.standardName))
     let keys = try Set(asked.subtracting(isOn ? Self.alwaysOn : []).sorted().map(Self.key))
-    var changes = keys.subtracting([SettingKey.cniPlugins]).map { Setting($0, isOn ? "on" : "off") }
+    var changes = keys.subtracting([SettingKey.cniPlugins]).map { Setting($0, isOn: isOn) }
     if keys.contains(SettingKey.cniPlugins) {
       changes += isOn ? try await plugins() : [Setting(SettingKey.cniPlugins, nil)]
     } else if !isOn, keys.contains(AddOn.network.rawValue), agent.directory.runtimeSocket != nil {

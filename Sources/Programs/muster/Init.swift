@@ -129,7 +129,8 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   private func configureCluster(inviting token: SharedToken?) async throws -> Bool {
     var isChanged = dedicatedServers
     if dedicatedServers {
-      let plan = RolloutPlan(changing: [Setting(SettingTable.rows.dedicatedServers.name, "on")])
+      let change = Setting(SettingTable.rows.dedicatedServers.name, isOn: true)
+      let plan = RolloutPlan(changing: [change])
       let request = RolloutRequest(.begin(plan, isDryRun: false))
       try await agent.follow(request) { _ in isChanged = false }
     }

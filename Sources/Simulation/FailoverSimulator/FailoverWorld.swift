@@ -261,7 +261,7 @@ package final class FailoverWorld {
     {
       submit(.settle)
     }
-    submit(.setUp(.settingsRecorded([Setting(SettingKey.failover, "on")])))
+    submit(.setUp(.settingsRecorded([Setting(SettingKey.failover, isOn: true)])))
     voters = machines.filter { cluster.voters.contains($0.id) }
     if cluster.voters.count != 3 || cluster.activeCount != machines.count {
       fail("no cluster has formed")

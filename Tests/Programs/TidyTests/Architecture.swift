@@ -65,6 +65,18 @@ enum Architecture {
         looksIntoStrings: true,
         advice: "routes are declared in API.swift, or in the one file of their feature"),
       Confinement(
+        words: [#"== "on""#, #"!= "on""#, #"== "off""#, #"!= "off""#, #""on")"#],
+        within: "Sources/",
+        except: [
+          // These define the types of settings, and their defaults.
+          "/SettingType.swift", "/DiskReserve.swift", "/ArchiveEvent.swift",
+          "/SettingDefaults.swift",
+          // This reads a field of the agent's answer, which is no setting.
+          "/DoctorFactCollector.swift",
+        ],
+        looksIntoStrings: true,
+        advice: "read a setting by its row's type, and write a switch with Setting(_:isOn:)"),
+      Confinement(
         words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: "Sources/Agent/",
         except: [],
         advice: "the agent runs programs through LocalMachine"),

@@ -155,6 +155,18 @@ import Testing
     }
   }
 
+  @Test("Settings are not compared as text")
+  func settingsAreTyped() {
+    let code = """
+      let isOn = settings["probes"] == "on"
+      let mayDeny = setup[key] != "off"
+      let begins = changes.contains(Setting(key, "on"))
+      let isHardened = setup[\\.hardening]  // not == "on"
+      """
+    let planted = SourceFile(path: "Sources/Core/Projections/Planted.swift", text: code)
+    #expect(SourceRules.confined(planted).map(\.line) == [1, 2, 3])
+  }
+
   @Test("No feature uses another one, or the running node")
   func featuresAreApart() {
     #expect(Architecture.features.count >= 4)

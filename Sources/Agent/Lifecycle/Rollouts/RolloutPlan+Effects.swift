@@ -35,7 +35,8 @@ extension RolloutPlan {
     guard asks, !setup.has(.ingress), !changes.contains(where: { $0.key == AddOn.ingress.rawValue })
     else { return self }
     var plan = self
-    plan.changes = RolloutPlan(changing: changes + [Setting(AddOn.ingress.rawValue, "on")]).changes
+    plan.changes =
+      RolloutPlan(changing: changes + [Setting(AddOn.ingress.rawValue, isOn: true)]).changes
     return plan
   }
 }

@@ -14,7 +14,7 @@ struct AddedRoutes {
   /// - Parameter survey: one that has examined all Ingresses.
   init(_ survey: IngressSurvey, _ pass: inout ControllerPass) {
     // An older cluster gets the setting only after its last node, and nothing may open meanwhile.
-    let mayDeny = pass.cluster.setup[SettingTable.rows.ingressGuard.name] != "off"
+    let mayDeny = pass.cluster.setup.recorded(\.ingressGuard) ?? true
     let context = PathContext(
       nginx: survey.ingresses.filter { survey.providers.provider(of: $0) == .nginx },
       arguments: survey.providers.isOn ? TraefikPod.runningArguments(&pass) : [],

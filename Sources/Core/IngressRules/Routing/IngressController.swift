@@ -20,8 +20,8 @@ package struct IngressController: Controller {
   private var hasAnswered = false
 
   package mutating func plan(_ pass: inout ControllerPass) {
-    guard let value = pass.cluster.setup.expected(.ingress) else { return }
-    let objects = AddOnObjects(name: Self.objectName, isWanted: value == "on")
+    guard let isOn = pass.cluster.setup.expected(.ingress) else { return }
+    let objects = AddOnObjects(name: Self.objectName, isWanted: isOn)
     objects.keepAccount(rules: Self.rules, &pass)
     for name in Self.classes {
       objects.keep(

@@ -18,16 +18,16 @@ struct IngressRouteController: Controller {
 
   mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
-    let value = setup.expected(.ingress)
-    guard setup.hasHadAddOns, let all = pass.list(Ingress.all), value != nil || !all.isEmpty,
-      let providers = IngressProviders(isWanted: value == "on", &pass)
+    let isOn = setup.expected(.ingress)
+    guard setup.hasHadAddOns, let all = pass.list(Ingress.all), isOn != nil || !all.isEmpty,
+      let providers = IngressProviders(isWanted: isOn == true, &pass)
     else { return }
     providers.markOtherClasses(among: all, &pass)
     traefik.update(all, providers, &pass)
-    let ingressRoutes = Self.ingressRoutes(providers, isOff: value == "off", &pass)
+    let ingressRoutes = Self.ingressRoutes(providers, isOff: isOn == false, &pass)
     var survey = IngressSurvey(of: all, beside: ingressRoutes, providers, traefik, pass)
-    if value != nil {
-      let objects = AddOnObjects(name: IngressController.objectName, isWanted: value == "on")
+    if let isOn {
+      let objects = AddOnObjects(name: IngressController.objectName, isWanted: isOn)
       IngressGuard.keepPolicy(
         objects.only(if: setup[\.ingressGuard]), providers, survey.tlsHosts, &pass)
     }

@@ -42,10 +42,10 @@ extension KubernetesSetup {
     }
   }
 
-  /// Returns the value of an add-on's setting. One that a rollout turns on counts at once.
-  package func expected(_ addOn: AddOn) -> String? {
-    let change = openRollout?.plan.changes.first { $0.key == addOn.rawValue }?.value
-    return change == "on" ? change : self[addOn.rawValue]
+  /// Returns whether an add-on is on, or an open rollout turns it on; nil if it has no value.
+  package func expected(_ addOn: AddOn) -> Bool? {
+    let change = openRollout?.plan.changes.first { $0.key == addOn.rawValue }
+    return change == Setting(addOn.rawValue, isOn: true) ? true : recorded(addOn.row)
   }
 }
 

@@ -8,6 +8,13 @@ extension KubernetesSetup {
     return row.read(value(of: row.definition))
   }
 
+  /// Returns the value that the log has for a row, with its type; nil if the log has none.
+  package func recorded<Value>(_ path: KeyPath<SettingTable, SettingRow<Value>>) -> Value? {
+    let row = SettingTable.rows[keyPath: path]
+    guard let text = self[row.name] else { return nil }
+    return row.read(text)
+  }
+
   /// Returns the value that is in effect; nil if neither the log nor the row has one.
   package func value(of row: SettingDefinition) -> String? {
     if let recorded = self[row.name] { return recorded }

@@ -105,6 +105,9 @@ package enum SettingKey {
 }
 
 extension Setting {
+  /// Creates the change that turns a switch on or off.
+  package init(_ key: String, isOn: Bool) { self.init(key, isOn ? "on" : "off") }
+
   /// Parses `KEY=VALUE`, and normalises the value; nil without an equals sign.
   package init?(typed text: String) {
     guard let sign = text.firstIndex(of: "=") else { return nil }

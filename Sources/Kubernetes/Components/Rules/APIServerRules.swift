@@ -98,7 +98,7 @@ final class APIServerRules: ComponentRules {
   /// Refuses a key of the cluster while only this node's `args/` have the key for the Secrets.
   func requirePossible(_ changes: [Setting], on supervisor: isolated Supervisor) throws {
     let needsKey = changes.contains {
-      $0.key.hasPrefix("secrets.") || $0 == Setting(SettingKey.hardening, "on")
+      $0.key.hasPrefix("secrets.") || $0 == Setting(SettingKey.hardening, isOn: true)
     }
     let isShared = supervisor.records.settings(of: .apiserver)[SettingKey.ownEncryption] != nil
     guard supervisor.node.role == .controlPlane, needsKey, !isShared else { return }

@@ -218,7 +218,7 @@ final class KubeletRules: ComponentRules {
 extension Supervisor {
   /// Whether the kubelet has to wait until the cluster allows its start.
   package var awaitsComeback: Bool {
-    let hasFailover = records.settings(of: .kubelet)[SettingKey.failover] == "on"
+    let hasFailover = SettingTable.rows.failover.value(in: records.settings(of: .kubelet))
     return hasFailover && prerequisites.comeback != .allowed && !hasAttachedKubelet
   }
 
