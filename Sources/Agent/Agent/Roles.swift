@@ -167,7 +167,7 @@ final class Roles: RoleHost {
     try writeKubeconfig(as: .controlPlane)
     let hasOwnAPI = agent.settings.apiserverEndpoint == nil && !agent.settings.isArbiter
     servers.start([
-      hasOwnAPI ? try await listeners.readOnlyAPI(of: node) : try services.apiServerWatch(node)
+      hasOwnAPI ? try await listeners.readOnlyAPI(of: node) : try services.apiServerMonitor(node)
     ])
     if proxy.isEmpty { proxy.start([await services.proxy(node)]) }
     servers.start(await services.behindProxy(node))

@@ -127,7 +127,7 @@ struct NetworkCalls: FeatureOperation {
       }
       return found.isEmpty ? nil : found
     } catch {
-      // `RangeFollower` reports a control plane that does not answer.
+      // `PodRangeKeeper` reports a control plane that does not answer.
       logger.debug("it is not known whether the node \(node.id) should answer probes: \(error)")
       return nil
     }

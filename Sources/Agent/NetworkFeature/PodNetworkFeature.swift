@@ -26,7 +26,7 @@ package struct PodNetworkFeature: AgentFeature {
     let policy = Shared<NodePolicy?>(nil)
     return [
       NetworkKeeper(node: id, cluster: agent.file.cluster, components: components, shared: shared),
-      RangeFollower(node: id, shared: shared, poll: calls.change) {
+      PodRangeKeeper(node: id, shared: shared, poll: calls.change) {
         try await calls.claim($0, in: $1, for: components)
       },
       EncryptionKeeper(
@@ -34,7 +34,7 @@ package struct PodNetworkFeature: AgentFeature {
         pod: SystemProbeSender(in: ProbeNamespaces.pod, clock: agent.clock),
         machine: SystemProbeSender(in: nil, clock: agent.clock)),
       HandshakeKeeper(node: id, components: components, calls: calls),
-      PolicyFollower(components: components, policy: policy, starting: starting) {
+      PolicyFetchKeeper(components: components, policy: policy, starting: starting) {
         try await policies.update(after: $0)
       },
       PolicyKeeper(
@@ -52,22 +52,22 @@ package struct PodNetworkFeature: AgentFeature {
       on: components.node.name, kubernetes: agent.kubernetesAsKubelet, clock: agent.clock,
       logger: agent.logger)
     let own: [any Keeper] = [
-      PodStartProbe(
+      PodStartProbeKeeper(
         probeTargets: { await components.probeTargets }, waitingPods: pods.withoutSandbox,
         endWatch: pods.stop, signals: [components.readiness]),
-      PodNetworkProbe(
+      PodNetworkProbeKeeper(
         components: components, calls: calls, pod: pod, machine: machine,
         ownPods: OwnPodsProbe(name: components.node.name, pods: LeasedPods(), machine: machine),
         balancers: LocalLoadBalancers(agent),
         loadBalancerProbe: LoadBalancerProbe(
           name: components.node.name,
           outside: SystemProbeSender(in: ProbeNamespaces.outside, clock: agent.clock))),
-      ServiceProbe(
+      ServiceProbeKeeper(
         components: components, shared: shared, addresses: ClusterAddressWatch(agent), pod: pod),
     ]
     // A worker calls no kubelets.
     guard let node = try? agent.controlPlane("try members") else { return own }
-    let members = MemberProbe(
+    let members = MemberProbeKeeper(
       ownID: id, log: node,
       isPresent: {
         !agent.missesHeartbeats(of: $0.id) && node.observation?.isUnready($0.name) != true

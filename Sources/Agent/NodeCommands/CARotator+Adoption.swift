@@ -68,7 +68,7 @@ extension CARotator {
         wanted.certificatePEM, wanted.privateKeyPEM
       )
     }
-    // The command and `CAFollower` may come here at the same time.
+    // The command and `CAKeeper` may come here at the same time.
     if try changes.current == .caRotation || !isAdopted() {
       try await changes.begin(.caRotation, after: .caRotation)
       defer { changes.end() }

@@ -171,7 +171,7 @@ package struct FloatingAddresses: NodeOperation {
     for change in changes where [SettingKey.apiAddress, SettingKey.pool].contains(change.key) {
       let component: Component = change.key == SettingKey.pool ? .kubelet : .apiserver
       let members = cluster.nodes.filter {
-        $0.runs(component) && OutageWatch.watches($0)
+        $0.runs(component) && OutageJudge.watches($0)
           && cluster.setup.failover.outages[$0.id] == nil
       }
       let hosts = change.value.flatMap(AddressPool.init)?.hosts.filter { holders[$0] == nil } ?? []

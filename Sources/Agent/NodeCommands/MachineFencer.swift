@@ -52,7 +52,7 @@ package struct MachineFencer: NodeOperation {
   }
 
   private func connect(_ host: Host, _ port: UInt16) async throws {
-    let limit = TimeAmount.nanoseconds(OutageWatch.probeLimit.wholeNanoseconds)
+    let limit = TimeAmount.nanoseconds(OutageJudge.probeLimit.wholeNanoseconds)
     try await ClientBootstrap(group: httpGroup).connectTimeout(limit)
       .connect(host: host.description, port: Int(port)).get().close(promise: nil)
   }
@@ -75,11 +75,11 @@ package struct MachineFencer: NodeOperation {
   }
 
   /// Has all control-plane nodes look for machines.
-  package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageWatch.Answers {
+  package func survey(_ suspects: [NodeID], in cluster: Cluster) async -> OutageJudge.Answers {
     let ids = suspects.map(\.description)
     let start = now
     let signs = agent.failover.signs
-    let peers = OutageWatch.witnesses(in: cluster, signs.value, at: start)
+    let peers = OutageJudge.witnesses(in: cluster, signs.value, at: start)
     return await withTaskGroup(of: (NodeID, [NodeID: Instant]?).self) { calls in
       for peer in peers {
         calls.addTask {
@@ -88,19 +88,19 @@ package struct MachineFencer: NodeOperation {
             return (peer.id, (try? await look(for: ids)).map { _ in [:] })
           }
           // A witness that fails is left out of the answers, so it confirms no silence.
-          let answer = try? await call(API.survey(ids), at: peer, timeout: OutageWatch.answerLimit)
+          let answer = try? await call(API.survey(ids), at: peer, timeout: OutageJudge.answerLimit)
           let times = answer?.reduce(into: [NodeID: Instant]()) { times, row in
             if let id = NodeID(row.key) { times[id] = now - .milliseconds(max(0, row.value)) }
           }
           return (peer.id, times)
         }
       }
-      var answers: OutageWatch.Answers = [:]
+      var answers: OutageJudge.Answers = [:]
       var awaited = Set(peers.map(\.id))
       for await (peer, times) in calls {
         answers[peer] = times
         awaited.remove(peer)
-        if !OutageWatch.waits(for: awaited, suspects: suspects, signs.value, from: start, to: now) {
+        if !OutageJudge.waits(for: awaited, suspects: suspects, signs.value, from: start, to: now) {
           calls.cancelAll()
         }
       }
@@ -123,7 +123,7 @@ package struct MachineFencer: NodeOperation {
     }
     guard cluster.setup.failsOver else { throw Failure(KubernetesSetup.noFailover, .refused) }
     var outage = cluster.setup.failover.outages[member.id]
-    guard OutageWatch.watches(member) else {
+    guard OutageJudge.watches(member) else {
       throw Failure(
         "\(member.name) runs an earlier muster, which would start its old pods. Remove the node",
         .refused)
@@ -161,7 +161,7 @@ package struct MachineFencer: NodeOperation {
       let answers = await survey([member.id], in: cluster)
       let (suffices, silence, isKnown) = agent.failover.signs.withLock {
         (
-          OutageWatch.absorb(answers, into: &$0, cluster, at: now),
+          OutageJudge.absorb(answers, into: &$0, cluster, at: now),
           $0.knownSilence(of: member.id, at: now), $0.silence(of: member.id, at: now) != nil
         )
       }
@@ -175,7 +175,7 @@ package struct MachineFencer: NodeOperation {
             + "enter \(member.name) --drain",
           .dangerous)
       }
-      if suffices, silence >= OutageWatch.downAfter { return silence }
+      if suffices, silence >= OutageJudge.downAfter { return silence }
       guard !deadline.hasPassed else {
         throw Failure("not all control-plane nodes answer. See: muster status", .timedOut)
       }

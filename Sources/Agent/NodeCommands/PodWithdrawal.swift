@@ -73,7 +73,7 @@ package struct PodWithdrawal: NodeOperation {
   {
     let name = cluster.name(of: id)
     if !cluster.setup.failsOver { return "the setting failover is off" }
-    if OutageWatch.mayBeAway(id, in: cluster) { return "\(name) is in maintenance" }
+    if OutageJudge.mayBeAway(id, in: cluster) { return "\(name) is in maintenance" }
     // Without an API server, no new pod would start.
     return servers.contains { $0.id != id } ? nil : "\(name) has the last API server"
   }

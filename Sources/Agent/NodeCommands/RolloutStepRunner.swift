@@ -78,7 +78,7 @@ package struct RolloutStepRunner: NodeOperation {
 
   private func outcome(of request: StepRequest) async -> StepOutcome {
     let supervisor = agent.supervisor.value
-    // The leader asks again, and `SettingsFollower` reports settings that do not come.
+    // The leader asks again, and `SettingsKeeper` reports settings that do not come.
     guard supervisor != nil || agent.componentNode == nil,
       var turn = try? await SettingsInstaller(agent).refresh().turn, turn.index == request.index
     else { return .pending }

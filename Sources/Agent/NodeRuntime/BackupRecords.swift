@@ -141,7 +141,7 @@ package final class BackupRecords: Sendable {
       state.version += 1
     }
     changed.raise()
-    // `LedgerWatch` repeats a write that fails, and reports it.
+    // `LedgerKeeper` repeats a write that fails, and reports it.
     try? await requireSaved()
   }
 }

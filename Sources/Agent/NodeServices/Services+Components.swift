@@ -22,17 +22,17 @@ extension Services {
   /// For as long as muster runs Kubernetes on this node.
   package func beside(_ supervisor: Supervisor) -> [(any NodeService)?] {
     let keepers: [(any Keeper)?] = [
-      ComponentWatch(problems: localProblems),
-      settingsFollower(),
+      ComponentAlertKeeper(problems: localProblems),
+      settingsKeeper(),
       agent.file.nodeID.map { id in
-        OwnFlagsReporter(
+        OwnFlagsKeeper(
           changes: supervisor.changes, flags: { await supervisor.ownFlags },
           report: {
             try await SettingsInstaller(agent).append(
               .flagsReported(id, $0), actor: agent.settings.name)
           })
       },
-      OwnNodeWatch(
+      OwnNodeKeeper(
         cache: ObjectCache(agent.kubernetesAsNode, clock: clock),
         report: supervisor.prerequisites.noteNode),
     ]
@@ -46,8 +46,8 @@ extension Services {
 
   /// For as long as muster runs no Kubernetes on this node. An arbiter may lead all the same.
   package func withoutComponents() -> [(any NodeService)?] {
-    let watch = agent.file.role == .worker ? nil : ComponentWatch(problems: localProblems)
-    return loops([watch, settingsFollower()], for: .noComponents)
+    let alerts = agent.file.role == .worker ? nil : ComponentAlertKeeper(problems: localProblems)
+    return loops([alerts, settingsKeeper()], for: .noComponents)
   }
 
   /// Returns the problems of the components, and those that only the leader's controllers meet.
@@ -59,12 +59,12 @@ extension Services {
 
   /// Follows the settings of Kubernetes. A control-plane node without components keeps their files,
   /// since it may be the only one to survive.
-  private func settingsFollower() -> (any Keeper)? {
+  private func settingsKeeper() -> (any Keeper)? {
     let installer = SettingsInstaller(agent)
     switch agent.mode {
     case .worker(let worker):
       guard agent.componentNode != nil else { return nil }
-      return SettingsFollower(
+      return SettingsKeeper(
         changes: worker.listChanges, index: { nil },
         refresh: {
           try await installer.refresh()
@@ -72,7 +72,7 @@ extension Services {
         })
     case .controlPlane(let node):
       let hasComponents = agent.componentNode != nil
-      return SettingsFollower(
+      return SettingsKeeper(
         changes: node.applied, index: { await node.driver.withReplica { $0.cluster.setup.index } },
         refresh: {
           let setup = await node.cluster().setup

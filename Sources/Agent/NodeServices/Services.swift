@@ -61,14 +61,14 @@ package struct Services: Sendable {
         intents: PendingIntents(agent.acting), changed: agent.changed, clock: clock,
         logger: logger),
       loop(
-        AddressWatch(
+        NodeAddressKeeper(
           settings: agent.settings, addresses: { try ThisMachine.readAddresses() },
           isClusterIPv6: {
             await agent.supervisor.value?.networkRequirements.ranges?.whole[0].isIPv6
           },
           moved: moved)),
-      loop(backupScheduler),
-      loop(LedgerWatch(directory: agent.directory, backups: agent.backups)),
+      loop(backupScheduleKeeper),
+      loop(LedgerKeeper(directory: agent.directory, backups: agent.backups)),
       ConditionReporter(
         board: agent.board, servers: { agent.otherServers }, client: { agent.client }, clock: clock,
         logger: logger),
@@ -82,11 +82,11 @@ package struct Services: Sendable {
     ]
   }
 
-  private var backupScheduler: BackupScheduler {
+  private var backupScheduleKeeper: BackupScheduleKeeper {
     let directory = agent.directory
     let schedule = agent.settings.backup ?? BackupSchedule(usualIn: directory.localBackups)
     let local = agent.settings.backup == nil ? LocalBackups(directory) : nil
-    return BackupScheduler(
+    return BackupScheduleKeeper(
       schedule: schedule, records: agent.backups, changed: agent.changed,
       log: { try? agent.controlPlane("take backups") },
       takeBackup: { try await schedule.take(in: directory, as: local, logger: logger) },
@@ -111,7 +111,7 @@ package struct Services: Sendable {
     let predecessor = (try? Succession.load(agent.directory)).flatMap {
       $0.proof.cluster == file.cluster ? $0 : nil
     }
-    let healthWatch = HealthWatch(
+    let healthRecorder = HealthRecorder(
       node, directory: agent.directory, board: agent.board, clock: clock)
     return [
       MembershipCheck(
@@ -123,7 +123,7 @@ package struct Services: Sendable {
           }
         },
         client: client, notify: notify, noteAlerts: { state.noteAlerts($0) }, clock: clock),
-      DuplicateWatch(
+      DuplicateDetector(
         moves: state.addressChanges, log: node, client: client,
         found: { state.noteDuplicate($0.node, at: [$0.from, $0.to]) }, clock: clock),
       agent.context.key.map { key in
@@ -156,11 +156,11 @@ package struct Services: Sendable {
           return await node.report(agent.settings, isReady: nil, timeout: .seconds(30))
         }, pause: { .milliseconds(100) }, refusal: "this node's addresses were not recorded",
         clock: clock, logger: logger),
-      healthWatch, troubleReporter(node, healthWatch),
+      healthRecorder, troubleReporter(node, healthRecorder),
     ] + loops(keepers(of: node), for: .controlPlane(node))
   }
 
-  private func troubleReporter(_ node: ControlPlane, _ health: HealthWatch) -> TroubleReporter {
+  private func troubleReporter(_ node: ControlPlane, _ health: HealthRecorder) -> TroubleReporter {
     TroubleReporter(
       alerts: {
         guard node.appliedState.leader == node.context.file.nodeID else { return [] }
@@ -184,23 +184,23 @@ package struct Services: Sendable {
 
   private func keepers(of node: ControlPlane) -> [(any Keeper)?] {
     [
-      SplitBrainWatch(log: node, client: agent.client, hosts: agent.settings.peers),
-      CAFollower(
+      SplitBrainKeeper(log: node, client: agent.client, hosts: agent.settings.peers),
+      CAKeeper(
         ownID: agent.file.nodeID, log: node,
         resume: { try await CARotator(agent).resumeRotation(node) },
         adopt: {
           try await CARotator(agent).adoptFiles()
           await reloadComponents()
         }),
-      agent.file.nodeID.map { PeerRecorder(ownID: $0, log: node, directory: agent.directory) },
-      rolloutDriver(node),
-      WorkloadWatch(log: node, check: WorkloadCheck(agent).alert),
+      agent.file.nodeID.map { PeerFileKeeper(ownID: $0, log: node, directory: agent.directory) },
+      rolloutKeeper(node),
+      WorkloadAlertKeeper(log: node, check: WorkloadCheck(agent).alert),
     ] + upgradeKeepers(of: node)
   }
 
   /// For as long as a worker runs.
   package func ofWorker(_ worker: WorkerNode) -> [(any NodeService)?] {
-    let ca = WorkerCAFollower(
+    let ca = WorkerCAKeeper(
       notice: { worker.endpoints.rotation }, listChanges: worker.listChanges,
       fetch: { try await worker.ask(API.ca).certificate },
       directory: agent.directory,
@@ -208,7 +208,7 @@ package struct Services: Sendable {
         try agent.settings.writeKubeconfig(as: .worker)
         await reloadComponents()
       })
-    let keys = BackupKeyRemover(directory: agent.directory) {
+    let keys = BackupKeyRemovalKeeper(directory: agent.directory) {
       _ = try await worker.ask(API.keepBackupKey($0))
     }
     return loops([ca, keys], for: .worker) + [
@@ -220,15 +220,15 @@ package struct Services: Sendable {
     ]
   }
 
-  /// Watches the real API server of a control-plane node; nil if it has none.
-  package func apiServerWatch(_ node: ControlPlane) throws -> (any NodeService)? {
+  /// Monitors the real API server of a control-plane node; nil if it has none.
+  package func apiServerMonitor(_ node: ControlPlane) throws -> (any NodeService)? {
     guard let endpoint = agent.settings.apiserverEndpoint, let ownID = agent.file.nodeID else {
       return nil
     }
     let credentials =
       agent.settings.kubernetes == nil ? nil : agent.directory.readinessCredentials()
     let ca = try KubernetesFiles(agent.directory).caPEM()?.certificate
-    return APIServerWatch(
+    return APIServerMonitor(
       endpoint: endpoint, isSupervised: credentials != nil,
       probe: APIServerProbe(
         endpoint, ca: ca, credentials: credentials, agent.context),
@@ -262,9 +262,9 @@ package struct Services: Sendable {
     ]
   }
 
-  private func rolloutDriver(_ node: ControlPlane) -> RolloutDriver {
+  private func rolloutKeeper(_ node: ControlPlane) -> RolloutKeeper {
     let name = agent.settings.name
-    return RolloutDriver(
+    return RolloutKeeper(
       log: node,
       leading: { await node.driver.withReplica(\.isLeader) ? await node.observed() : nil },
       ask: RolloutStepRunner(agent).ask,

@@ -14,8 +14,8 @@ package struct Notify: AgentFeature {
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     guard case .controlPlane(let log) = lifetime else { return [] }
     return [
-      IncidentNotifier(URLChannel(agent: agent), on: agent, log: log, survey: survey),
-      IncidentNotifier(HookChannel(agent: agent), on: agent, log: log, survey: survey),
+      NotificationKeeper(URLChannel(agent: agent), on: agent, log: log, survey: survey),
+      NotificationKeeper(HookChannel(agent: agent), on: agent, log: log, survey: survey),
       PingKeeper(agent: agent, log: log),
     ]
   }

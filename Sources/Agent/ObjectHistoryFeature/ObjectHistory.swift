@@ -45,11 +45,11 @@ package struct ObjectHistory: AgentFeature {
     case .controlPlane(let node):
       guard let id = agent.file.nodeID else { return [] }
       return [
-        ObjectArchiver(
+        ArchiveKeeper(
           node: id, directoryName: agent.file.cluster, log: node, host: archiveService),
-        UndoDriver(log: node, undoing: undoing),
+        UndoKeeper(log: node, undoing: undoing),
       ]
-    case .worker: return [ArchiveRemover(directory: agent.directory)]
+    case .worker: return [ArchiveRemovalKeeper(directory: agent.directory)]
     case .components, .noComponents: return []
     }
   }

@@ -20,9 +20,9 @@ package struct Software: AgentFeature {
       [
         LocalImageKeeper(components: components),
         SharedImageKeeper(components: components, source: TarballDistributor(agent)),
-        ProgramSweeper(store: ProgramStore(agent.directory), settings: agent.refreshSettings),
-      ] + (programCompleter().map { [$0] } ?? [])
-    case .noComponents: programFetcher().map { [$0] } ?? []
+        ProgramSweepKeeper(store: ProgramStore(agent.directory), settings: agent.refreshSettings),
+      ] + (programCompletionKeeper().map { [$0] } ?? [])
+    case .noComponents: programFetchKeeper().map { [$0] } ?? []
     case .controlPlane, .worker: []
     }
   }
@@ -61,18 +61,18 @@ package struct Software: AgentFeature {
     return lacks
   }
 
-  private func programCompleter() -> (any Keeper)? {
+  private func programCompletionKeeper() -> (any Keeper)? {
     // Only a server needs all programs.
     guard agent.settings.hasManagedPrograms, let id = agent.file.nodeID,
       let node = try? agent.controlPlane("fetch programs")
     else { return nil }
-    return ProgramCompleter(
+    return ProgramCompletionKeeper(
       store: ProgramStore(agent.directory), directoryOption: agent.directory.option,
       knowsServers: { await node.cluster().node(id)?.isControlPlane == true },
       fetch: ProgramDistributor(agent).obtain)
   }
 
-  private func programFetcher() -> (any Keeper)? {
+  private func programFetchKeeper() -> (any Keeper)? {
     let settings = agent.settings
     guard settings.takesPrograms, !settings.isArbiter, settings.kubernetes == nil else {
       return nil
@@ -90,7 +90,7 @@ package struct Software: AgentFeature {
       changes = node.applied
       wanted = { await node.cluster().setup.programs }
     }
-    return ProgramFetcher(
+    return ProgramFetchKeeper(
       signals: [changes], wanted: wanted, directoryOption: agent.directory.option,
       fetch: ProgramDistributor(agent).obtain, begin: agent.beginKubernetes)
   }

@@ -15,7 +15,7 @@ package struct Storage: AgentFeature {
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
     case .controlPlane:
-      [VolumeRestorer(agent), AutomaticRestorer(agent), StrayKeeper(agent: agent)]
+      [VolumeRestoreKeeper(agent), AutomaticRestoreKeeper(agent), StrayKeeper(agent: agent)]
     case .components:
       [
         CopyKeeper(agent: agent), DiskKeeper(directories: directories),

@@ -74,7 +74,7 @@ package struct LoadBalancerController: Controller {
   /// Returns the members that can serve an address.
   package static func servingMembers(of cluster: Cluster) -> [Member] {
     let outages = cluster.setup.failover.outages
-    return cluster.nodes.filter { OutageWatch.watches($0) && outages[$0.id] == nil }
+    return cluster.nodes.filter { OutageJudge.watches($0) && outages[$0.id] == nil }
   }
 
   /// Returns the names of the nodes with a ready pod, for each local Service.

@@ -72,7 +72,7 @@ package struct FailedProbe: Codable, Hashable, Sendable {
   private var condition: ConditionID {
     switch ProbeStep(rawValue: step) {
     case .start: .startProbe
-    case .kubelet, .agent: .memberProbe
+    case .kubelet, .agent: .memberProbeKeeper
     default: .networkProbe
     }
   }

@@ -20,9 +20,9 @@ extension Replica {
   /// Whether the log's disk is full, or a write takes an election timeout longer than is usual for
   /// it. Under overload the limit grows: all nodes write slowly then, and a handover would fail.
   var isDiskStalled: Bool {
-    let usual = appendWatch.lastSync * 2 + .nanoseconds(4 * raft.extraTimeout)
-    let limit = options.electionTimeout + min(usual, AppendWatch.limit)
-    return diskFull || appendWatch.waitingTime(at: now.monotonic) > limit
+    let usual = slowDiskDetector.lastSync * 2 + .nanoseconds(4 * raft.extraTimeout)
+    let limit = options.electionTimeout + min(usual, SlowDiskDetector.limit)
+    return diskFull || slowDiskDetector.waitingTime(at: now.monotonic) > limit
   }
 
   /// The condition of this node's datastore. A slow disk below the log makes a fit one slow.
@@ -30,7 +30,7 @@ extension Replica {
     // A node that stops must get no vote.
     if isStopping, !isLeader, !raft.configuration.isVoter(options.node.rawValue) { return .unfit }
     let condition = datastoreCondition(of: options.node)
-    return condition == .fit && appendWatch.isTooSlow(at: now.monotonic) ? .slow : condition
+    return condition == .fit && slowDiskDetector.isTooSlow(at: now.monotonic) ? .slow : condition
   }
 
   private var ownFitness: Fitness { isDiskStalled ? .stalled : Fitness(ownCondition) }

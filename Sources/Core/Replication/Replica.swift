@@ -83,7 +83,7 @@ package struct Replica: Sendable {
   var clockOffsets = ClockOffsets()
   /// This node's uncorrected wall clock at the last input; `now` is corrected.
   var ownWall = Timestamp(milliseconds: 0)
-  var appendWatch = AppendWatch()
+  var slowDiskDetector = SlowDiskDetector()
   /// Whether the host is about to stop this node.
   var isStopping = false
 
@@ -200,7 +200,7 @@ package struct Replica: Sendable {
     case .read(let caller, let deadline):
       startRead(caller, deadline: deadline)
     case .appended(let ack):
-      appendWatch.finishedOldest(at: now.monotonic)
+      slowDiskDetector.finishedOldest(at: now.monotonic)
       stepRaft(.appended(ack))
     case .disk(let full):
       diskFull = full
@@ -289,7 +289,7 @@ package struct Replica: Sendable {
       for read in out.reads { reads.confirmed(read) }
       if let job = out.append {
         effects.appends.append(job)
-        appendWatch.handedOut(job, at: now.monotonic)
+        slowDiskDetector.handedOut(job, at: now.monotonic)
       }
       fold(out.committed)
       if haltReason != nil { return }

@@ -31,7 +31,7 @@ struct RoleReconciler: Sendable {
   private var expectedSince: [NodeID: Instant] = [:]
   /// Since when a suspected node has been in contact without interruption.
   private var contactSince: [NodeID: Instant] = [:]
-  private(set) var troubles = TroubleWatch()
+  private(set) var troubles = UnfitNodeDetector()
   /// The last applied event on which the roles may depend.
   private(set) var causeIndex: UInt64 = 0
   /// When this leader first offered to hand over before leaving a joint configuration.
@@ -55,7 +55,7 @@ struct RoleReconciler: Sendable {
     lastIndexAtElection = index
     expectedSince = [:]
     contactSince = [:]
-    troubles = TroubleWatch()
+    troubles = UnfitNodeDetector()
     handoverOffered = nil
     lastHandover = nil
     nextCheck = now
@@ -93,10 +93,10 @@ struct RoleReconciler: Sendable {
   }
 
   /// Finds out which nodes are troubled.
-  mutating func watchTroubles(in replica: Replica) {
+  mutating func detectTroubles(in replica: Replica) {
     let observation = replica.leaderObservation()
     // If all disks turn slow, all nodes must have time to notice that before a vote moves.
-    let onset = max(replica.suspectDelay, AppendWatch.limit)
+    let onset = max(replica.suspectDelay, SlowDiskDetector.limit)
     troubles.update(
       observation.fitness, takesWrites: Verdict(replica.cluster, observation).acknowledgesWrites,
       at: replica.now.monotonic, onset: onset, recovery: max(replica.recoverDelay, onset))
@@ -153,7 +153,7 @@ extension Replica {
       return
     }
     roleReconciler.didCheck(at: now.monotonic)
-    roleReconciler.watchTroubles(in: self)
+    roleReconciler.detectTroubles(in: self)
     handOverIfUnfit()
     // A unanimous election can make a node without a vote the leader, because it has the newest
     // log.

@@ -54,8 +54,8 @@ package struct StandaloneProxy: Sendable {
     }
     let addresses = try Self.addresses(listen ?? traefik?.listen ?? ":16443")
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    var watch = ProviderWatch(file, logger: logger)
-    let servers = try watch.begin()
+    var poller = ProviderFilePoller(file, logger: logger)
+    let servers = try poller.begin()
     // With an unreadable kubeconfig the proxy still forwards, and its checks have no credentials.
     let proxy = ProxyFactory.make(
       group, logger: logger, options: try options(),
@@ -71,11 +71,11 @@ package struct StandaloneProxy: Sendable {
       throw Failure("\(error)")
     }
     proxy.setBackends(Self.places(servers))
-    let watchTask = Task { [watch, proxy] in
-      var watch = watch
+    let pollTask = Task { [poller, proxy] in
+      var poller = poller
       while !Task.isCancelled {
-        try? await Task.sleep(for: ProviderWatch.pause)
-        if let servers = watch.look() { proxy.setBackends(Self.places(servers)) }
+        try? await Task.sleep(for: ProviderFilePoller.pause)
+        if let servers = poller.look() { proxy.setBackends(Self.places(servers)) }
       }
     }
     let http = HTTPClient(
@@ -85,7 +85,7 @@ package struct StandaloneProxy: Sendable {
     }
     ServiceNotification.send("READY=1")
     for await _ in signals { break }
-    for task in [watchTask, refreshTask].compactMap({ $0 }) {
+    for task in [pollTask, refreshTask].compactMap({ $0 }) {
       task.cancel()
       await task.value
     }

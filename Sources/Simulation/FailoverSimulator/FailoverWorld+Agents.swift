@@ -18,7 +18,7 @@ extension FailoverWorld {
     machine.signs = LastContacts(at: time(of: machine))
     machine.leases = AddressLeases(
       succession: bug == .successorDoesNotWait ? .seconds(2) : AddressLeases.succession)
-    machine.watch = OutageWatch()
+    machine.outageJudge = OutageJudge()
     machine.placement = AddressPlacement()
     machine.failover = Reconciliation(FailoverController())
     machine.isRenewing = false
@@ -71,7 +71,7 @@ extension FailoverWorld {
   // MARK: Dead machines
 
   private func findKubelets(_ machine: Machine) {
-    let unreached = OutageWatch.unreached(in: cluster, machine.signs).map(\.id)
+    let unreached = OutageJudge.unreached(in: cluster, machine.signs).map(\.id)
     guard !unreached.isEmpty else { return }
     on(machine, after: .seconds(1)) {
       for other in self.machines where other.hasKubelet && self.connects(machine, other) {
@@ -87,24 +87,24 @@ extension FailoverWorld {
   }
 
   private func detect(_ machine: Machine) {
-    func again() { on(machine, after: OutageWatch.lookInterval) { self.detect(machine) } }
+    func again() { on(machine, after: OutageJudge.lookInterval) { self.detect(machine) } }
     guard machine.leadsUntil > now else {
-      machine.watch = OutageWatch()
+      machine.outageJudge = OutageJudge()
       return again()
     }
     let start = time(of: machine)
     let known = cluster
-    let suspects = machine.watch.suspects(
+    let suspects = machine.outageJudge.suspects(
       among: machines.map(\.id), state, machine.signs, at: start)
     guard !suspects.isEmpty else { return again() }
-    let witnesses = OutageWatch.witnesses(in: known, machine.signs, at: start).map(\.id)
+    let witnesses = OutageJudge.witnesses(in: known, machine.signs, at: start).map(\.id)
     let peers = machines.filter { witnesses.contains($0.id) }
-    var answers: OutageWatch.Answers = [:]
+    var answers: OutageJudge.Answers = [:]
     var isOver: Bool = false
     func judge() {
       guard !isOver else { return }
       isOver = true
-      let down = machine.watch.judge(
+      let down = machine.outageJudge.judge(
         suspects, answers, &machine.signs, in: known, unready: unready(among: suspects),
         from: start,
         to: time(of: machine))
@@ -121,13 +121,13 @@ extension FailoverWorld {
         answers[peer.id] =
           self.bug == .witnessesAreIgnored || peer === machine
           ? [:] : answer.mapValues { self.time(of: machine) - $0 }
-        let waits = OutageWatch.waits(
+        let waits = OutageJudge.waits(
           for: Set(witnesses).subtracting(answers.keys), suspects: suspects, machine.signs,
           from: start, to: self.time(of: machine))
         if !waits { self.on(machine, judge) }
       }
     }
-    on(machine, after: OutageWatch.answerLimit, judge)
+    on(machine, after: OutageJudge.answerLimit, judge)
   }
 
   private func look(
@@ -139,7 +139,7 @@ extension FailoverWorld {
           && ($0.hasAgent || $0.hasKubelet && self.bug != .kubeletIsIgnored)
       }
       for other in reached { peer.signs.note(other.id, at: self.time(of: peer)) }
-      self.on(peer, after: reached.count == suspects.count ? .zero : OutageWatch.probeLimit) {
+      self.on(peer, after: reached.count == suspects.count ? .zero : OutageJudge.probeLimit) {
         then(
           suspects.reduce(into: [:]) {
             $0[$1] = peer.signs.silence(of: $1, at: self.time(of: peer))

@@ -54,7 +54,7 @@ package final class FailoverWorld {
     /// When it was last beyond the reach of the majority.
     var lastLost: UInt64?
     var signs = LastContacts(at: .zero)
-    var watch = OutageWatch()
+    var outageJudge = OutageJudge()
     var placement = AddressPlacement()
     var leases = AddressLeases()
     var failover = Reconciliation(FailoverController())

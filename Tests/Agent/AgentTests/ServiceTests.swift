@@ -134,7 +134,7 @@ struct ServiceTests {
     let (moves, feed) = AsyncStream<AddressChange>.makeStream()
     feed.yield(
       AddressChange(node: record.id, key: record.key, from: old, to: record.endpoints.cluster))
-    let watch = DuplicateWatch(
+    let watch = DuplicateDetector(
       moves: moves, log: TestLog(), client: nodes, found: { _ in found.withLock { $0 += 1 } },
       clock: clock)
     if areTwo {
@@ -190,7 +190,7 @@ struct ServiceTests {
   }
 
   @Test("An API server's change is recorded once it has lasted ten seconds, and a flap never")
-  func apiServerWatch() async {
+  func apiServerMonitor() async {
     struct Probe: ReadinessProbe {
       let state: Shared<Bool>
       func isReady() -> Bool { state.value }
@@ -200,7 +200,7 @@ struct ServiceTests {
     let state = Shared(true)
     let recorded = Shared(true)
     let reports = Shared(0)
-    let watch = APIServerWatch(
+    let watch = APIServerMonitor(
       endpoint: TestLog.record(1).endpoints.cluster, isSupervised: false,
       probe: Probe(state: state), recorded: { recorded.value },
       report: {

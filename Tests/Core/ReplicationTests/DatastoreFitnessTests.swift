@@ -44,21 +44,21 @@ struct DatastoreFitnessTests {
 
   /// Returns a watch after writes of so many seconds each, and the time then. Three jobs share each
   /// write.
-  private func watch(after writes: [UInt64]) -> (AppendWatch, Instant) {
+  private func watch(after writes: [UInt64]) -> (SlowDiskDetector, Instant) {
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: [])
-    var watch = AppendWatch()
+    var detector = SlowDiskDetector()
     var now = Instant.zero + .seconds(1)
     for seconds in writes {
       for mustSync in [false, true, true] {
         let job = AppendJob(
           entries: [], hardState: nil, snapshot: nil, mustSync: mustSync, released: [], ack: ack)
-        watch.handedOut(job, at: now)
+        detector.handedOut(job, at: now)
       }
       now += .seconds(seconds)
-      for _ in 0..<3 { watch.finishedOldest(at: now) }
+      for _ in 0..<3 { detector.finishedOldest(at: now) }
     }
-    return (watch, now)
+    return (detector, now)
   }
 
   @Test(
@@ -68,26 +68,26 @@ struct DatastoreFitnessTests {
       ([3, 3, 3, 1], false),
     ] as [([UInt64], Bool)])
   func slowWrites(writes: [UInt64], isTooSlow: Bool) {
-    let (watch, now) = watch(after: writes)
-    #expect(watch.isTooSlow(at: now) == isTooSlow)
-    #expect(!watch.isTooSlow(at: now + .seconds(60)))
+    let (detector, now) = watch(after: writes)
+    #expect(detector.isTooSlow(at: now) == isTooSlow)
+    #expect(!detector.isTooSlow(at: now + .seconds(60)))
   }
 
   @Test("A snapshot may take longer than a write, but a disk can hang in it, too")
   func hangingSnapshot() {
-    var (watch, now) = watch(after: [])
+    var (detector, now) = watch(after: [])
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 9, toSelf: [], positions: [])
     let snapshot = Snapshot(index: 9, term: 1, configuration: Configuration())
     let job = AppendJob(
       entries: [], hardState: nil, snapshot: snapshot, mustSync: true, released: [], ack: ack)
-    watch.handedOut(job, at: now)
+    detector.handedOut(job, at: now)
     now += .seconds(59)
-    #expect(watch.hangingTime(at: now) == nil)
+    #expect(detector.hangingTime(at: now) == nil)
     now += .seconds(1)
-    #expect(watch.hangingTime(at: now) == .seconds(60))
-    watch.finishedOldest(at: now)
-    #expect(watch.hangingTime(at: now) == nil)
+    #expect(detector.hangingTime(at: now) == .seconds(60))
+    detector.finishedOldest(at: now)
+    #expect(detector.hangingTime(at: now) == nil)
   }
 
   @Test("If all disks are slow, the leader stays and the quorum holds")

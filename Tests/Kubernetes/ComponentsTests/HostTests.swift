@@ -90,7 +90,7 @@ struct HostTests {
     let conditions =
       #"[{"type":"Ready","status":"True"},{"type":"DiskPressure","status":"\#(status)"}]"#
     node.status.conditions = try JSON.decode([ObjectCondition].self, Array(conditions.utf8))
-    let alert = OwnNodeWatch.pressureAlert(of: node)
+    let alert = OwnNodeKeeper.pressureAlert(of: node)
     #expect(alert?.text.hasPrefix("n2 lacks disk space") == (status == "True" ? true : nil))
   }
 

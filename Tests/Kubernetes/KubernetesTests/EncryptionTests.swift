@@ -138,9 +138,9 @@ import Testing
 
   @Test("A peer is silent without a first handshake or a new one, whatever their dates are")
   func handshakes() {
-    var watch = HandshakeWatch()
+    var detector = StaleHandshakeDetector()
     func silent(at seconds: Int, _ handshakes: [String: Int]) -> Set<String> {
-      watch.silentPeers(in: handshakes, at: Instant.zero + .seconds(seconds))
+      detector.silentPeers(in: handshakes, at: Instant.zero + .seconds(seconds))
     }
     #expect(silent(at: 0, ["new": 0, "dead": 900, "back": 900]) == [])
     #expect(silent(at: 130, ["new": 0, "dead": 900, "back": 5]) == ["new"])

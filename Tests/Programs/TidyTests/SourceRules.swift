@@ -196,6 +196,16 @@ enum SourceRules {
     }
   }
 
+  static func keeperNames(_ file: SourceFile) -> [RuleViolation] {
+    let declaration = /(?:struct|class|enum|actor|extension) ([\w.]+)(?:<[^>]*>)?: ([^{]*)/
+    return file.lines.compactMap { line in
+      guard line.code.contains("Keeper"), let match = line.code.firstMatch(of: declaration),
+        contains(String(match.2), word: "Keeper"), !match.1.hasSuffix("Keeper")
+      else { return nil }
+      return RuleViolation(file, line.number, "\(match.1): end the name of a keeper in Keeper")
+    }
+  }
+
   static func leftovers(_ file: SourceFile) -> [RuleViolation] {
     // Concatenated, so that this file does not violate the rule.
     let marks = ["TO" + "DO", "FIX" + "ME", "XX" + "X"]

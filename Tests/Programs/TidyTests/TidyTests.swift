@@ -81,6 +81,17 @@ import Testing
         let manager = FileManager.default
         """),
     SourceRule(
+      testDescription: "A keeper's name ends in Keeper",
+      files: { PackageFiles.swiftFiles }, check: SourceRules.keeperNames,
+      badCode: """
+        struct SwapWatch: Keeper {}  // bad
+        package struct Restorer: FeatureOperation, Keeper {  // bad
+        extension Sweeper: Keeper {}  // bad
+        struct SwapKeeper: Keeper {}
+        struct Loop<Work: Keeper>: NodeService {}
+        struct Bench { let keeper: any Keeper }
+        """),
+    SourceRule(
       testDescription: "There are no reminders of unfinished work",
       files: { PackageFiles.textFiles }, check: SourceRules.leftovers,
       badCode: """

@@ -5,7 +5,7 @@ import Platform
 import Projections
 
 /// The steps of `muster set`, `upgrade`, `restart`, `reboot` and `rollout`. They check, append one
-/// event and then only watch: the leader's `RolloutDriver` gives the nodes their turns.
+/// event and then only watch: the leader's `RolloutKeeper` gives the nodes their turns.
 package struct RolloutOperation: Sendable {
   private let node: any RolloutAccess
   private let report: ProgressHandler
@@ -27,7 +27,7 @@ package struct RolloutOperation: Sendable {
   private func carryOut(_ request: RolloutRequest, actor: String) async throws {
     let replica = try node.replica(to: "change all nodes")
     let before = try await node.confirmedCluster(to: "change all nodes")
-    var watcher = RolloutWatcher(node, replica, report: report)
+    var reporter = RolloutReporter(node, replica, report: report)
     try await addingAdvice {
       switch request.action {
       case .check(let plan):
@@ -39,19 +39,19 @@ package struct RolloutOperation: Sendable {
         }
         guard !isDryRun else { return try await describe(plan) }
         try await begin(plan, actor: actor, reason: request.reason)
-        try await watcher.follow(isStopWanted: false)
+        try await reporter.follow(isStopWanted: false)
         try await awaitPods(of: typed, after: before.setup, actor: actor, on: replica)
       case .reboot(let names, let ifRequired, let isForced, let isDryRun):
         let plan = try await reboot(of: names, in: before, ifRequired, isForced: isForced)
         guard let plan else { return report(RolloutMessages.noRebootRequired) }
         guard !isDryRun else { return try await describe(plan) }
         try await begin(plan, actor: actor, reason: request.reason)
-        try await watcher.follow(isStopWanted: false)
-      case .completeUpgrade(let version): try await watcher.followSequels(of: version)
+        try await reporter.follow(isStopWanted: false)
+      case .completeUpgrade(let version): try await reporter.followSequels(of: version)
       case .rotateSecretsKey:
         try await beginWithSecrets(actor: actor, reason: request.reason)
-        try await watcher.follow(isStopWanted: false)
-      case .follow: try await watcher.follow(isStopWanted: false)
+        try await reporter.follow(isStopWanted: false)
+      case .follow: try await reporter.follow(isStopWanted: false)
       case .resume:
         let (cluster, health) = await replica.observed()
         if let obstacle = cluster.setup.openRollout.flatMap({
@@ -60,11 +60,11 @@ package struct RolloutOperation: Sendable {
           throw RolloutMessages.notResumed(since: obstacle)
         }
         try await steer(request, actor: actor)
-        try await watcher.follow(isStopWanted: false)
+        try await reporter.follow(isStopWanted: false)
       case .pause, .abort:
         if case .abort = request.action { try await endTurn(in: before, actor: actor) }
         try await steer(request, actor: actor)
-        try await watcher.follow(isStopWanted: true)
+        try await reporter.follow(isStopWanted: true)
       }
       if let address = await replica.cluster().sharedAPIAddress, address != before.sharedAPIAddress
       {
@@ -161,8 +161,8 @@ package struct RolloutOperation: Sendable {
     guard !keys.isEmpty else { throw RolloutMessages.podsFail(why) }
     let way = RolloutPlan(changing: keys.map { Setting($0, earlier[$0]) })
     try await node.append(.rolloutBegun(way), actor: actor, reason: "the new pods failed")
-    var watcher = RolloutWatcher(node, replica) { _ in }
-    try await watcher.follow(isStopWanted: false)
+    var reporter = RolloutReporter(node, replica) { _ in }
+    try await reporter.follow(isStopWanted: false)
     throw RolloutMessages.takenBack(keys, since: why)
   }
 

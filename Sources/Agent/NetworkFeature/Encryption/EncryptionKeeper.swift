@@ -31,7 +31,7 @@ struct EncryptionKeeper: Keeper {
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let earlier = exchange(&due, with: nil)
     let nodes = calls.shared.applied.value
-    // `RangeFollower` records a new address first.
+    // `PodRangeKeeper` records a new address first.
     guard let own = nodes.first(where: { $0.node == node }), own.host == components.node.address
     else { return pass.skip() }
     let peers = nodes.filter { $0.node != node }.sorted { $0.number ?? 0 < $1.number ?? 0 }

@@ -15,7 +15,7 @@ struct HandshakeKeeper: Keeper {
   let node: NodeID
   let components: any ComponentAccess
   let calls: NetworkCalls
-  var watch = HandshakeWatch()
+  var detector = StaleHandshakeDetector()
   var nextRestart = Instant.zero
 
   var signals: [VersionSignal] { [calls.shared.appliedChanges] }
@@ -26,7 +26,7 @@ struct HandshakeKeeper: Keeper {
     else { return pass.skip() }
     pass.again(after: .seconds(10))
     let handshakes = try await WireGuardDevice.handshakes()
-    let silent = watch.silentPeers(in: handshakes, at: pass.clock.now)
+    let silent = detector.silentPeers(in: handshakes, at: pass.clock.now)
     let hasProbes = await components.networkRequirements.hasProbes
     for peer in nodes.sorted(by: { $0.address < $1.address }) {
       guard peer.key.map(silent.contains) == true, let host = peer.host else { continue }

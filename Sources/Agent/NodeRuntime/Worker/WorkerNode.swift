@@ -72,14 +72,14 @@ package final class WorkerNode: HookEndpointsSource {
       credentials: try ClientCredentials(context.identity),
       renewCredentials: { directory.readinessCredentials() },
       onNotice: { notice in noticeHandler.value?(notice) })
-    var argumentsWatch = ProxyArgumentsWatch(directory, logger: context.logger)
+    var argumentsPoller = ProxyArgumentsPoller(directory, logger: context.logger)
     let worker = WorkerNode(
       context: context, client: client, proxy: proxy, notify: notify, state: state,
-      arguments: try argumentsWatch.begin())
+      arguments: try argumentsPoller.begin())
     noticeHandler.replace(by: { [weak worker] in worker?.noticed($0) })
     do {
       try await worker.listen()
-      worker.begin(watching: argumentsWatch)
+      worker.begin(polling: argumentsPoller)
     } catch {
       await proxy.shutdown()
       throw error
@@ -107,17 +107,17 @@ package final class WorkerNode: HookEndpointsSource {
     if bound == 0, let problem { throw Failure.cannot("listen for the API servers", problem) }
   }
 
-  private func begin(watching argumentsWatch: ProxyArgumentsWatch) {
+  private func begin(polling argumentsPoller: ProxyArgumentsPoller) {
     use(endpoints.candidates)
-    var providerWatch = newProviderWatch()
+    var providerPoller = newProviderPoller()
     if isPinned {
       do {
-        use(try providerWatch.begin())
+        use(try providerPoller.begin())
       } catch {
         context.logger.warning("\(error); the servers known so far are used")
       }
     }
-    tasks.start { [providerWatch] in await self.followFiles(argumentsWatch, providerWatch) }
+    tasks.start { [providerPoller] in await self.followFiles(argumentsPoller, providerPoller) }
     save()
     tasks.start { await self.follow() }
   }
@@ -323,23 +323,23 @@ package final class WorkerNode: HookEndpointsSource {
     proxy.setBackends(addresses.map { HostPort($0) })
   }
 
-  private func newProviderWatch() -> ProviderWatch {
-    ProviderWatch(context.directory.provider, logger: context.logger)
+  private func newProviderPoller() -> ProviderFilePoller {
+    ProviderFilePoller(context.directory.provider, logger: context.logger)
   }
 
   /// Follows the flags, and provider.yaml while it is the operator's.
-  private func followFiles(_ flagsWatch: ProxyArgumentsWatch, _ listWatch: ProviderWatch) async {
-    var argumentsWatch = flagsWatch
-    var providerWatch = listWatch
-    while await clock.sleep(ProviderWatch.pause) {
-      if let new = argumentsWatch.look(), new != arguments.value {
+  private func followFiles(_ flags: ProxyArgumentsPoller, _ list: ProviderFilePoller) async {
+    var argumentsPoller = flags
+    var providerPoller = list
+    while await clock.sleep(ProviderFilePoller.pause) {
+      if let new = argumentsPoller.look(), new != arguments.value {
         arguments.replace(by: new)
-        providerWatch = newProviderWatch()
+        providerPoller = newProviderPoller()
         if !new.isPinned { use(endpoints.candidates) }
         // The next poll has the new interval, and writes provider.yaml if it may.
         pollEnds.raise()
       }
-      if isPinned, let addresses = providerWatch.look() { use(addresses) }
+      if isPinned, let addresses = providerPoller.look() { use(addresses) }
     }
   }
 

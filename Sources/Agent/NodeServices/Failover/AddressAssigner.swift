@@ -110,7 +110,7 @@ struct AddressAssigner: NodeService {
     let pool = cluster.setup.balancesLoad ? cluster.setup.pool?.hosts ?? [] : []
     // The addresses of Services go on floating while no API server answers.
     for host in pool where services == nil && state.holders[host] != nil {
-      wanted[host] = cluster.nodes.filter(OutageWatch.watches).map(\.id)
+      wanted[host] = cluster.nodes.filter(OutageJudge.watches).map(\.id)
     }
     if let host = cluster.setup.apiAddress {
       wanted[host] = cluster.servingAPIServers.filter { $0.runs(.apiserver) }.map(\.id)

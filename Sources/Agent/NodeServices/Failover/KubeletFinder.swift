@@ -15,7 +15,7 @@ struct KubeletFinder: NodeService {
     var pause = 1
     while await clock.sleep(.seconds(1)) {
       let index = log.applied.version
-      let open = OutageWatch.unreached(in: await log.cluster(), signs.value)
+      let open = OutageJudge.unreached(in: await log.cluster(), signs.value)
       await withTaskGroup(of: Void.self) { probes in
         for (place, member) in open.enumerated() {
           if place >= 64 { await probes.next() }

@@ -25,7 +25,7 @@ extension Services {
         port: agent.settings.clusterAddress.port, members: { node.memberDirectory },
         signs: memory.signs, clock: clock),
       KubeletFinder(log: node, signs: memory.signs, reaches: fencer.reachesKubelet, clock: clock),
-      DeadDiskWatch(node: id, board: agent.board, memory: memory, clock: clock),
+      DeadDiskReporter(node: id, board: agent.board, memory: memory, clock: clock),
       OutageDetector(
         log: node, isLeading: isLeading, signs: memory.signs, isUnready: observation.isUnready,
         survey: fencer.survey,

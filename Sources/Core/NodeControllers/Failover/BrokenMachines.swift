@@ -25,11 +25,11 @@ extension ControllerPass {
     situation.signs.isAlive(member.id, at: now) && !isBroken(member)
   }
 
-  /// Records that a broken machine is down if a restore could follow. `OutageWatch` judges the
+  /// Records that a broken machine is down if a restore could follow. `OutageJudge` judges the
   /// silent ones.
   mutating func recordBrokenMachines() {
     guard situation.isLeading else { return }
-    for member in cluster.nodes where OutageWatch.watches(member) && !cluster.setup.isDown(member) {
+    for member in cluster.nodes where OutageJudge.watches(member) && !cluster.setup.isDown(member) {
       guard isBroken(member) else { continue }
       // Neither a sign of life nor the end of an obstacle causes a pass.
       wake(at: now + LastContacts.interval)

@@ -20,7 +20,7 @@ struct OutageHandler: Sendable {
   private let member: Member
   /// When this node learned of the outage.
   private let start: Instant
-  private var graceEnd: Instant { start + OutageWatch.grace }
+  private var graceEnd: Instant { start + OutageJudge.grace }
   /// Whether neither a pod nor an EndpointSlice leads to the machine any more.
   private var isDiverted = false
   /// The last round of deletions, with the uids of its pods.
@@ -58,7 +58,7 @@ struct OutageHandler: Sendable {
     guard pass.cluster.setup.failsOver, let pods = pass.list(Pod.on(node: member.name)) else {
       return
     }
-    let diverts = !isAlive && !OutageWatch.mayBeAway(member.id, in: pass.cluster)
+    let diverts = !isAlive && !OutageJudge.mayBeAway(member.id, in: pass.cluster)
     let replaces = diverts && pass.hasPassed(graceEnd)
     let byRule = Self.byRule(pods, &pass)
     // The hook would cut the power of a machine that boots, and nothing would switch it on again.
@@ -183,7 +183,7 @@ struct OutageHandler: Sendable {
     // That time does not run without a quorum: machines that lost their power together come back
     // one after the other.
     func hasBeenDown(for time: Duration) -> Bool {
-      pass.hasPassed(start + max(.zero, time - OutageWatch.downAfter))
+      pass.hasPassed(start + max(.zero, time - OutageJudge.downAfter))
     }
     let isOverdue = coming.contains { $0.step == .fence && hasBeenDown(for: $0.delay) }
     // A machine that is cut while it boots stays off, and all these claims lose writes. So it gets

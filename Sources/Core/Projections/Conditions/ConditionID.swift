@@ -25,7 +25,7 @@ package struct ConditionID: Hashable, Sendable, ExpressibleByStringLiteral {
   package static let policyUpdates: ConditionID = "policy-updates"
   package static let startProbe: ConditionID = "start-probe"
   package static let networkProbe: ConditionID = "network-probe"
-  package static let memberProbe: ConditionID = "member-probe"
+  package static let memberProbeKeeper: ConditionID = "member-probe"
   /// Pods or volumes wait until a machine is known to be off.
   package static let fence: ConditionID = .init("fence", kind: Alert.failover)
   /// The machine of a volume is down.

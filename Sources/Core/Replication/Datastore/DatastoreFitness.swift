@@ -28,7 +28,7 @@ struct DatastoreFitness: Sendable {
   /// Returns the progress of this node's datastore; nil before its start. One that has stopped
   /// reporting hangs, and counts as ended.
   func own(at now: Instant) -> DatastoreProgress? {
-    report?.isRepeated == true && now >= reportTime + AppendWatch.limit ? .ended : report
+    report?.isRepeated == true && now >= reportTime + SlowDiskDetector.limit ? .ended : report
   }
 
 }
@@ -64,7 +64,7 @@ extension Replica {
 
   /// Whether a write of an event has not returned for a long time.
   package var isDiskHanging: Bool {
-    !diskFull && appendWatch.hangingTime(at: now.monotonic) != nil
+    !diskFull && slowDiskDetector.hangingTime(at: now.monotonic) != nil
   }
 
   /// Why this node should get no clients; nil if it may. A slow node that still leads has no better

@@ -41,7 +41,7 @@ extension DatastoreReplica {
     stepRaft(.tick)
     guard let target else { return transferRenewals = 0 }
     // A target that is as slow as this node needs two writes to catch up, and one for its vote.
-    let writingTime = min(appendWatch.lastSync, AppendWatch.limit) * 3
+    let writingTime = min(slowDiskDetector.lastSync, SlowDiskDetector.limit) * 3
     guard raft.transferTarget == nil, transferRenewals < 5 + Int(writingTime / electionTimeout),
       let progress = raft.progress(of: target),
       peers.connected.contains(target), !peers.unfitDisks.contains(target),

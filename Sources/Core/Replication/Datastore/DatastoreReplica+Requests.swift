@@ -153,7 +153,8 @@ extension DatastoreReplica {
     let hasLeader = raft.leader != nil || hadLeader && now < leaderSince + electionTimeout
     let lacksVote = roles?.voters.contains(node) == true && !raft.configuration.isVoter(node)
     return hasLeader && !raft.abstains && !lacksVote && !areObjectsInDoubt
-      && !appendWatch.isInstalling && position.index + Self.caughtUpLag >= peers.committed.index
+      && !slowDiskDetector.isInstalling
+      && position.index + Self.caughtUpLag >= peers.committed.index
   }
 
   /// How many entries a member may lack, and still count as caught up.

@@ -122,7 +122,7 @@ package struct DatastoreReplica: Sendable {
   var isDiskFull = false
   /// An entry that is not committed yet, and since when it waits.
   var awaitedCommit: (index: Index, since: Instant) = (0, .zero)
-  var appendWatch = AppendWatch()
+  var slowDiskDetector = SlowDiskDetector()
   var abstention = DatastoreAbstention()
   var peers: DatastorePeers
   var comparison = ObjectComparison()
@@ -224,7 +224,7 @@ package struct DatastoreReplica: Sendable {
     case .read(let caller): reads.add(.init(caller: caller, deadline: now + Self.timeLimit))
     case .appended(let ack):
       confirmPromise()
-      appendWatch.finishedOldest(at: now)
+      slowDiskDetector.finishedOldest(at: now)
       stepRaft(.appended(ack))
     case .linkClosed(let peer):
       peers.connected.remove(peer)
@@ -325,7 +325,7 @@ package struct DatastoreReplica: Sendable {
         hardState = job.hardState ?? hardState
         if job.mustSync { job.hardState = hardState }
         notePromises(in: job)
-        appendWatch.handedOut(job, at: now)
+        slowDiskDetector.handedOut(job, at: now)
         effects.appends.append(job)
       }
       apply(out.committed)

@@ -32,7 +32,7 @@ package struct MissingNodes: Sendable {
   mutating func noteSign(of node: NodeID, at time: Instant) {
     guard let verdict = verdicts[node], time > verdict.since else { return }
     verdicts[node] = nil
-    guard time - verdict.since < OutageWatch.downAfter else { return }
+    guard time - verdict.since < OutageJudge.downAfter else { return }
     falseAlarms[node] = (min(3, falseAlarms(of: node, at: time) + 1), time)
   }
 

@@ -192,7 +192,7 @@ package struct AutomaticRestore: Sendable {
 
   private func requirePlace(_ facts: RestoreFacts) throws(Obstacle) {
     let cluster = facts.cluster
-    guard !OutageWatch.mayBeAway(member.id, in: cluster) else {
+    guard !OutageJudge.mayBeAway(member.id, in: cluster) else {
       throw Obstacle(reason: "\(member.name) is in maintenance, or being rebooted")
     }
     let since = cluster.setup.failover.outages[member.id]?.since ?? facts.now
@@ -208,7 +208,7 @@ package struct AutomaticRestore: Sendable {
         reason: "the cluster has no quorum without \(member.name)",
         fix: others.count < needed ? "join servers until there are three: muster add-node" : nil)
     }
-    let watched = cluster.nodes.filter(OutageWatch.watches)
+    let watched = cluster.nodes.filter(OutageJudge.watches)
     let down = watched.count { $0.id == member.id || cluster.setup.isDown($0) }
     guard down == 1 || 2 * down <= watched.count else {
       throw Obstacle(reason: "most nodes are down, so the network may be the cause")

@@ -1,7 +1,7 @@
 // What an agent does around its replica so that the owner hears of trouble.
 //
 // Every decision is production's. This file has only the timers and the calls of
-// `IncidentNotifier`, `PingKeeper`, `HealthWatch` and `TroubleReporter`.
+// `NotificationKeeper`, `PingKeeper`, `HealthRecorder` and `TroubleReporter`.
 
 import Basics
 import Membership
@@ -52,7 +52,7 @@ final class SimulatedAgent {
       notify()
       ping()
     }
-    if age.isMultiple(of: HealthFailures.interval.wholeSeconds) { watchHealth() }
+    if age.isMultiple(of: HealthFailures.interval.wholeSeconds) { recordHealth() }
   }
 
   private var hasQuorum: Bool {
@@ -147,7 +147,7 @@ final class SimulatedAgent {
 
   // MARK: Health
 
-  private func watchHealth() {
+  private func recordHealth() {
     let before = failures.alerts
     if node.isLeader, let health, let observation = node.running?.replica.observation {
       failures.take(health, node.cluster, observation, alerts: [])

@@ -84,7 +84,7 @@ struct KeeperLawTests {
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
     // No node is a worker and a control-plane node at once.
     let sharing = owners.values.filter { $0.count > 1 }
-    #expect(sharing == [["CAFollower", "WorkerCAFollower"]])
+    #expect(sharing == [["CAKeeper", "WorkerCAKeeper"]])
   }
 
   @Test("The laws find each fault of a careless keeper")

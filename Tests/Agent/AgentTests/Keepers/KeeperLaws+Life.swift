@@ -30,17 +30,17 @@ extension KeeperLaws {
     log.admit(2)
     let digests = [1, 2].map { Digest(words: [$0, 0, 0, 0]) }
     log.append(.kubernetesCARotated(rotation(to: digests[0], from: digests[1])))
-    let settings = SettingsFollower(changes: log.applied, index: { nil }) {
+    let settings = SettingsKeeper(changes: log.applied, index: { nil }) {
       try machine.request("settings")
       machine.facts.withLock { $0["settings"] = "done" }
       return true
     }
     return [
       settings,
-      OwnFlagsReporter(
+      OwnFlagsKeeper(
         changes: log.applied, flags: { [] }, report: { _ in try machine.work("flags") }),
-      PeerRecorder(ownID: NodeID(1), log: log, directory: node.directory),
-      CAFollower(
+      PeerFileKeeper(ownID: NodeID(1), log: log, directory: node.directory),
+      CAKeeper(
         ownID: NodeID(1), log: log, resume: { try machine.work("resume") },
         adopt: { try machine.work("adopt") }),
     ]
@@ -53,7 +53,7 @@ extension KeeperLaws {
 
   private static let newAddress = KeeperLaws(description: "a new address") { node in
     let machine = node.machine
-    let watch = AddressWatch(
+    let watch = NodeAddressKeeper(
       settings: node.settings,
       addresses: {
         try machine.request("addresses")
@@ -65,10 +65,10 @@ extension KeeperLaws {
   private static let scheduledBackups = KeeperLaws(description: "scheduled backups") { node in
     let changed = VersionSignal()
     let records = BackupRecords(node.directory, raising: changed)
-    let scheduler = BackupScheduler(
+    let scheduler = BackupScheduleKeeper(
       schedule: try BackupSchedule(parsing: "every 24h, keep 3, to /backups"), records: records,
       changed: changed, log: { node.log }, takeBackup: { try node.machine.work("backup") })
-    return [scheduler, LedgerWatch(directory: node.directory, backups: records)]
+    return [scheduler, LedgerKeeper(directory: node.directory, backups: records)]
   }
 
   /// The server has two earlier backups, and room for more.
@@ -81,14 +81,14 @@ extension KeeperLaws {
     let changed = VersionSignal()
     let records = BackupRecords(directory, raising: changed)
     let local = LocalBackups(directory)
-    let scheduler = BackupScheduler(
+    let scheduler = BackupScheduleKeeper(
       schedule: BackupSchedule(usualIn: directory.localBackups),
       records: records, changed: changed, log: { node.log },
       takeBackup: {
         _ = try await local.prepare()
         try node.machine.work("backup")
       }, local: local)
-    return [scheduler, LedgerWatch(directory: directory, backups: records)]
+    return [scheduler, LedgerKeeper(directory: directory, backups: records)]
   }
 
   /// The file could not be read at the start, and the ledger has changed since.
@@ -98,7 +98,7 @@ extension KeeperLaws {
     let records = BackupRecords(directory, raising: VersionSignal())
     await records.update(of: "c") { $0.newest = 9 }
     try directory.write(try JSON.encode(BackupLedger(cluster: "c")), to: directory.backupLedger)
-    return [LedgerWatch(directory: directory, backups: records)]
+    return [LedgerKeeper(directory: directory, backups: records)]
   }
 
   /// These only look. The lost node n2 has become a cluster of its own.
@@ -119,15 +119,15 @@ extension KeeperLaws {
     let answer = try JSON.encode(SelfAnswer(standing: .member, cluster: "another"))
     node.answers.replace(by: [API.membershipState.path: answer])
     // The kubelet is restarted for a Node that is missing.
-    let ownNode = OwnNodeWatch(
+    let ownNode = OwnNodeKeeper(
       cache: FakeWatch(on: machine),
       report: { exists in
         if exists == false { machine.facts.withLock { $0["restart of the kubelet"] = "" } }
       })
     return [
-      ComponentWatch(problems: { [look(at: .components)].compactMap(\.self) }),
-      WorkloadWatch(log: node, check: { _ in look(at: .workloads) }),
-      SplitBrainWatch(log: node.log, client: node, hosts: [:]), ownNode,
+      ComponentAlertKeeper(problems: { [look(at: .components)].compactMap(\.self) }),
+      WorkloadAlertKeeper(log: node, check: { _ in look(at: .workloads) }),
+      SplitBrainKeeper(log: node.log, client: node, hosts: [:]), ownNode,
     ]
   }
 
@@ -138,7 +138,7 @@ extension KeeperLaws {
     let programDirectory = store.path(of: set)
     try directory.write(Array(set.description.utf8), to: programDirectory + "/list")
     try directory.usePrograms(programDirectory)
-    let completer = ProgramCompleter(
+    let completer = ProgramCompletionKeeper(
       store: store, directoryOption: "", knowsServers: { true },
       fetch: { _ in
         try node.machine.work("fetch")
@@ -151,7 +151,7 @@ extension KeeperLaws {
   private static let missingPrograms = KeeperLaws(description: "missing programs") { node in
     let machine = node.machine
     let set = try #require(ProgramSet("1.34.3 amd64 kubelet=\(Digest(words: [1, 2, 3, 4]))"))
-    let fetcher = ProgramFetcher(
+    let fetcher = ProgramFetchKeeper(
       signals: [],
       wanted: {
         try machine.request("settings")
@@ -178,7 +178,7 @@ extension KeeperLaws {
     let new = try certificateAuthorities.get()[1]
     try KubernetesFiles(node.directory).store(certificate: old.pem, key: nil)
     let notice = RotationNotice(rotation(to: new.digest, from: old.digest))
-    let follower = WorkerCAFollower(
+    let follower = WorkerCAKeeper(
       notice: { notice }, listChanges: VersionSignal(),
       fetch: {
         try node.machine.request("authority")
@@ -189,7 +189,7 @@ extension KeeperLaws {
 
   private static let workerKey = KeeperLaws(description: "a worker's key of backups") { node in
     try node.directory.write([1], to: node.directory.backupKey)
-    return [BackupKeyRemover(directory: node.directory) { _ in try node.machine.work("key") }]
+    return [BackupKeyRemovalKeeper(directory: node.directory) { _ in try node.machine.work("key") }]
   }
 
   private static let upgrade = KeeperLaws(description: "an upgrade", rounds: 6) { node in

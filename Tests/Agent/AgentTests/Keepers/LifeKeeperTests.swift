@@ -22,7 +22,7 @@ struct LifeKeeperTests {
     try await FakeNode.with { node in
       node.reportAPIServer()
       let check = WorkloadCheck(agent: node) { nil }
-      let bench = KeeperBench([WorkloadWatch(log: node, check: check.alert)])
+      let bench = KeeperBench([WorkloadAlertKeeper(log: node, check: check.alert)])
       node.api.set(.delay, for: "list pods")
       await KeeperLaws.settle(bench, rounds: 2)
       #expect(bench.alerts.map { $0.hasPrefix("it is not known whether pods wait") } == [true])
@@ -39,7 +39,7 @@ struct LifeKeeperTests {
       let changed = VersionSignal()
       let times = Shared<[UInt64]>([])
       let records = BackupRecords(settings.dataDirectory, raising: changed)
-      let scheduler = BackupScheduler(
+      let scheduler = BackupScheduleKeeper(
         schedule: try BackupSchedule(parsing: "every 1h, keep 3, to /backups"), records: records,
         changed: changed,
         log: { log },
@@ -63,7 +63,7 @@ struct LifeKeeperTests {
       let file = settings.dataDirectory.backupLedger
       try directory.write(Array("{".utf8), to: file)
       let records = BackupRecords(directory, raising: VersionSignal())
-      let bench = KeeperBench([LedgerWatch(directory: directory, backups: records)])
+      let bench = KeeperBench([LedgerKeeper(directory: directory, backups: records)])
       await records.update(of: "c") { $0.newest = 9 }
       await bench.pass(.seconds(10))
       #expect(bench.alerts.map { $0.hasSuffix("mv \(file) \(file).damaged") } == [true])
@@ -84,7 +84,7 @@ struct LifeKeeperTests {
       stage: .trusted, certificate: Digest(words: [1, 1, 1, 1]),
       previous: Digest(words: [2, 2, 2, 2]), expires: Timestamp(milliseconds: 9))
     log.append(.kubernetesCARotated(rotation))
-    let follower = CAFollower(
+    let follower = CAKeeper(
       ownID: NodeID(1), log: log, resume: {}, adopt: { adoptions.withLock { $0 += 1 } })
     let bench = KeeperBench([follower])
     await bench.pass(.seconds(0))
@@ -113,7 +113,7 @@ struct LifeKeeperTests {
         KubernetesCA.certificates(inPEM: (try? files.caPEM())?.certificate ?? "")
           .count
       }
-      let follower = WorkerCAFollower(
+      let follower = WorkerCAKeeper(
         notice: { notice.value }, listChanges: changes, fetch: { theirs.value },
         directory: settings.dataDirectory, changed: {})
       let bench = KeeperBench([follower])
@@ -138,7 +138,7 @@ struct LifeKeeperTests {
       answers.value ? SelfAnswer(standing: .member, cluster: ClusterID(7).description) : nil
     }
     log.admit(2)
-    let bench = KeeperBench([SplitBrainWatch(log: log, client: nodes, hosts: [:])])
+    let bench = KeeperBench([SplitBrainKeeper(log: log, client: nodes, hosts: [:])])
     await bench.pass(.seconds(60))
     #expect(nodes.requests.value.isEmpty && !bench.hasTimer)
     log.append(
@@ -158,7 +158,7 @@ struct LifeKeeperTests {
     let changes = VersionSignal()
     let index = Shared<UInt64>(1)
     let calls = Shared(0)
-    let follower = SettingsFollower(
+    let follower = SettingsKeeper(
       changes: changes, index: { index.value },
       refresh: {
         let count = calls.withLock {

@@ -18,7 +18,7 @@ import Volumes
     let directory = node.directory
     let changed = VersionSignal()
     let count = Shared(0)
-    let scheduler = BackupScheduler(
+    let scheduler = BackupScheduleKeeper(
       schedule: BackupSchedule(usualIn: directory.localBackups),
       records: BackupRecords(directory, raising: changed), changed: changed, log: { node.log },
       takeBackup: {

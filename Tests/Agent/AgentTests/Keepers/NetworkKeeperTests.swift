@@ -19,7 +19,7 @@ struct NetworkKeeperTests {
       let keepers = PodNetworkFeature(node).keepers(for: .components(node.components))
       // The fake node holds no long poll.
       try await body(
-        node, KeeperBench(keepers.filter { !($0 is PolicyFollower) }, clock: node.machine.clock))
+        node, KeeperBench(keepers.filter { !($0 is PolicyFetchKeeper) }, clock: node.machine.clock))
     }
   }
 
@@ -138,7 +138,7 @@ struct NetworkKeeperTests {
     let next = try table(adding: 3)
     let shared = NetworkExchange()
     shared.replaceFeed(by: feed)
-    let follower = RangeFollower(
+    let follower = PodRangeKeeper(
       node: NodeID(node), shared: shared, poll: { _ in next },
       claim: { _, _ in throw Failure("no majority") })
     let bench = KeeperBench([follower])

@@ -46,7 +46,7 @@ struct PolicyKeeperTests {
     let components = FakeComponents()
     components.set(FakeComponents.network)
     let policy = Shared<NodePolicy?>(nil)
-    let follower = PolicyFollower(components: components, policy: policy, starting: starting) {
+    let follower = PolicyFetchKeeper(components: components, policy: policy, starting: starting) {
       known in
       clock.advance(by: .milliseconds(500))
       guard let policy = rules.value else { throw Failure("no answer") }

@@ -52,7 +52,7 @@ private struct RepairBench {
     }
     keepers = [
       ServiceRulesKeeper(components: node.components, shared: shared),
-      ServiceProbe(
+      ServiceProbeKeeper(
         components: node.components, shared: shared, addresses: ClusterAddressWatch(node),
         pod: PortSender(closed: closedPorts)),
     ]

@@ -46,7 +46,7 @@ struct SoftwareKeeperTests {
     let log = TestLog()
     let isSourceUp = Shared(false)
     let begun = Shared<[String]>([])
-    let fetcher = ProgramFetcher(
+    let fetcher = ProgramFetchKeeper(
       signals: [log.applied], wanted: { await log.cluster().setup.programs },
       directoryOption: "",
       fetch: { set in

@@ -22,13 +22,13 @@ extension FakeNode {
   }
 
   /// Begins a rollout, and returns its driver.
-  func beginRollout(_ plan: RolloutPlan, settings: [String: String] = [:]) -> RolloutDriver {
+  func beginRollout(_ plan: RolloutPlan, settings: [String: String] = [:]) -> RolloutKeeper {
     reportAPIServer()
     log.append(.setup(.settingsRecorded(Setting.list(settings))))
     log.append(.setup(.rolloutBegun(plan)))
     let health = ObservedHealth(
       observer: NodeID(1), observation: Observation(fit: [NodeID(1)]), observations: [:])
-    return RolloutDriver(
+    return RolloutKeeper(
       log: log, leading: { [log] in (await log.cluster(), health) },
       ask: { [machine] _, request in
         try machine.request("ask", isChange: true)

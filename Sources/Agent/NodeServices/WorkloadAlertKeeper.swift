@@ -1,0 +1,24 @@
+import Membership
+import NodeKit
+import Projections
+
+/// While this node leads, asks now and then what `muster health` asks about the workloads, so that
+/// `status` and the metrics have it, too.
+struct WorkloadAlertKeeper: Keeper {
+  let condition = ConditionID.workloads
+  let duty = "check the workloads"
+  let log: any ControlPlaneAccess
+  /// Returns nil only if they are known to be right.
+  let check: @Sendable (Cluster) async -> Alert?
+
+  func pass(_ pass: inout KeeperPass) async {
+    pass.again(after: .seconds(60))
+    let cluster = await log.cluster()
+    guard cluster.runsKubernetes, !cluster.servingAPIServers.isEmpty, await log.isLeading() else {
+      return pass.skip()
+    }
+    guard let alert = await check(cluster) else { return }
+    pass.suspect(alert)
+    pass.again(after: .seconds(5))
+  }
+}
