@@ -66,7 +66,8 @@ struct Muster: AsyncParsableCommand {
         subcommands: [
           Incidents.self, Events.self, Show.self, Diff.self, BlameCommand.self, WhyCommand.self,
           Bisect.self,
-          Timeline.self, UI.self, ProviderCommand.self, Replay.self, Verify.self, Export.self,
+          Timeline.self, UI.self, ProviderCommand.self, ReplayCommand.self, Verify.self,
+          Export.self,
           Import.self,
         ]),
       CommandGroup(

@@ -5,7 +5,7 @@ import EventHistory
 import Membership
 import Reports
 
-struct Replay: AsyncParsableCommand {
+struct ReplayCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "replay",
     abstract: "Rebuild the state from the log and compare it with the agent's.",
