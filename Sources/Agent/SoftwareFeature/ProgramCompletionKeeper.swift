@@ -47,7 +47,7 @@ struct ProgramCompletionKeeper: Keeper {
         text: "\(node) lacks \(joinedList(missing, "and")): \(failure ?? "they are being fetched")",
         fix: failure == nil
           ? "wait until \(node) has them: muster status"
-          : "on \(node), name a mirror or a folder with the programs: \(command)"))
+          : "on \(node), name a mirror or a directory with the programs: \(command)"))
     pass.again(after: Self.lookInterval)
   }
 }

@@ -39,7 +39,7 @@ struct ProgramFetchKeeper: Keeper {
         let command = "muster init\(directoryOption) --version \(set.release) --from SOURCE"
         note(
           "\(error)", on: node,
-          fix: "on \(node), name a mirror or a folder with the programs: \(command)")
+          fix: "on \(node), name a mirror or a directory with the programs: \(command)")
       }
       nextFetch = pass.clock.now + Self.fetchInterval
     }

@@ -17,7 +17,7 @@ struct BackupOperation: FeatureOperation {
     let (node, first) = try await agent.confirmed(to: "take a backup")
     guard let target = first.setup[\.backupTarget] else {
       throw Failure(
-        "name a file or a folder for the backup. Or have the cluster and its volumes saved "
+        "name a file or a directory for the backup. Or have the cluster and its volumes saved "
           + "regularly: muster set backup.to=TARGET", .usage)
     }
     guard first.setup.takesBackups else {

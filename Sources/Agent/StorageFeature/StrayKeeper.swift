@@ -10,7 +10,7 @@ import Volumes
 /// and then the newer data is on a node where no pod looks for it. So it is after a node's rename.
 struct StrayKeeper: Keeper, FeatureOperation {
   let condition: ConditionID = "volume-strays"
-  let duty = "look for second folders of volumes"
+  let duty = "look for second directories of volumes"
   let agent: any NodeAccess
   /// The members that have none. Only a move brings a directory to them, and the log knows that.
   var clean: Set<NodeID> = []
@@ -43,7 +43,8 @@ struct StrayKeeper: Keeper, FeatureOperation {
     let paths = escapedForDisplay(strays.map { shellQuoted($0.path) }.joined(separator: " "))
     return Alert(
       condition, of: node,
-      text: "\(node) has an unused folder of \(shortList(claims)), which may have its newest data",
+      text:
+        "\(node) has an unused directory of \(shortList(claims)), which may have its newest data",
       fix: "to use it: muster volume move --use-folder \(claims.joined(separator: " ")) \(node); "
         + "to give it up, on \(node): rm -r \(paths)")
   }

@@ -43,11 +43,11 @@ struct SurvivingDirectories {
       }
     }
     guard !silent.isEmpty else { return lines }
-    return lines + ["note: it is not known whether \(shortList(silent)) has a folder of it"]
+    return lines + ["note: it is not known whether \(shortList(silent)) has a directory of it"]
   }
 
   private static func warning(about path: String, on node: String) -> String {
-    "warning: it passes over the folder \(path) on \(node), which may have later writes"
+    "warning: it passes over the directory \(path) on \(node), which may have later writes"
   }
 
   private static func advice(toBind volume: String) -> String {

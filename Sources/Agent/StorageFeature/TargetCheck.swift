@@ -34,7 +34,7 @@ package struct TargetCheck: FeatureOperation {
       }
       guard plan.isForced else {
         throw Failure(
-          "\(target) \(warning). Choose another bucket or folder, or add --force", .refused)
+          "\(target) \(warning). Choose another bucket or directory, or add --force", .refused)
       }
       return ["warning: --force also accepts that \(target) \(warning)"]
     } catch {
@@ -54,7 +54,7 @@ package struct TargetCheck: FeatureOperation {
 
   private func requireMounted(_ target: BackupTarget) async throws {
     guard try await ResticRepository.targetHas("\(target)/.") else {
-      throw Failure("there is no folder \(target). Create it, or mount its disk", .usage)
+      throw Failure("there is no directory \(target). Create it, or mount its disk", .usage)
     }
     try await LocalMachine.read(target.description) { [directory] in
       _ = try BackupDisk(of: $0, for: directory)

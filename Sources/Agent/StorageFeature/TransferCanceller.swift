@@ -41,7 +41,8 @@ struct TransferCanceller: FeatureOperation {
       let claims = ended.map(\.value.claim).joined(separator: " ")
       report(
         ProgressLine(
-          progress: "warning: some folders may be replaced. Next: muster volume restore \(claims)"))
+          progress:
+            "warning: some directories may be replaced. Next: muster volume restore \(claims)"))
     }
   }
 
@@ -50,7 +51,7 @@ struct TransferCanceller: FeatureOperation {
       let state = try await agent.confirmed(to: "change volumes").cluster.setup.volumes
       if state.stage(of: group.id) == .arrived || state.isHalfway(group.id) && !change.isForced {
         throw Failure(
-          "it is too late: the folders are being put in place. See: muster status", .refused)
+          "it is too late: the directories are being put in place. See: muster status", .refused)
       }
       guard let step = state.failure(of: group.id, because: problem) else { return }
       do {

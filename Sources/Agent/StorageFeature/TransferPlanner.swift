@@ -61,14 +61,14 @@ struct TransferPlanner: FeatureOperation {
         if plan.replacesFolder {
           plans[place].sentence +=
             keepsTrash
-            ? "\nthe present folder goes to the trash"
-            : "\nwarning: the present folder may be deleted for good early, since the disk of "
+            ? "\nthe present directory goes to the trash"
+            : "\nwarning: the present directory may be deleted for good early, since the disk of "
               + "\(target.name) would be too full to keep it. Make room there first"
         }
         if plan.transfer.isRestore, inventory.links.contains(plan.transfer.volume) {
           plans[place].sentence +=
-            "\nwarning: its folder is a link, and only that link goes to the trash. The restored "
-            + "data will be on the disk of \(inventory.folder)"
+            "\nwarning: its directory is a link, and only that link goes to the trash. The "
+            + "restored data will be on the disk of \(inventory.folder)"
         }
         guard plan.transfer.path.isEmpty else { continue }
         plans[place].transfer.path = "\(inventory.folder)/\(plan.transfer.volume)"
@@ -208,15 +208,15 @@ struct TransferPlanner: FeatureOperation {
     guard inventory.sizes[volume.fullName] != nil else {
       if check.isInReach(volume) {
         throw Failure(
-          "\(target.name) has no folder of \(volume.claim). See: muster volume list", .refused)
+          "\(target.name) has no directory of \(volume.claim). See: muster volume list", .refused)
       }
       throw Failure(
-        "\(from) cannot send \(volume.claim): it is gone, or has lost the folder. To go back to a "
-          + "backup: muster volume restore \(volume.claim) --node \(target.name)", .refused)
+        "\(from) cannot send \(volume.claim): it is gone, or has lost the directory. To go back "
+          + "to a backup: muster volume restore \(volume.claim) --node \(target.name)", .refused)
     }
     return PlannedTransfer(
       transfer: transfer(of: volume, to: target, .alreadyThere, in: check.cluster),
-      sentence: "\(volume.claim) gets the folder that \(target.name) has of it")
+      sentence: "\(volume.claim) gets the directory that \(target.name) has of it")
   }
 
   // MARK: A restore

@@ -12,7 +12,7 @@ import Volumes
 /// volume gives way only to keep pods from being evicted.
 struct TrashKeeper: Keeper {
   let condition: ConditionID = "trash"
-  let duty = "tidy the folders of the volumes"
+  let duty = "tidy the directories of the volumes"
   let longestPass = Duration.seconds(3600)
   let directories: VolumeDirectories
   var ages: TrashAges

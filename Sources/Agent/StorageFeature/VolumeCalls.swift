@@ -58,7 +58,8 @@ package struct VolumeCalls: FeatureOperation {
       volume == nil || parts.last == volume
     else {
       throw Failure(
-        "\(node) names a wrong folder for volumes: \(escapedForDisplay(path, upTo: 200))", .refused)
+        "\(node) names a wrong directory for volumes: \(escapedForDisplay(path, upTo: 200))",
+        .refused)
     }
   }
 

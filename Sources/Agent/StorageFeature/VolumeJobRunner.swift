@@ -109,7 +109,7 @@ struct VolumeJobRunner: FeatureOperation {
     try await directories.discard(volume, because: isReplaced ? .replaced : .moved, at: .now)
     let remark = isReplaced ? ". It has the writes that the restored backup lacks" : ""
     logger.notice(
-      "the volume \(volume) is on \(home), so its folder here went to the trash\(remark)")
+      "the volume \(volume) is on \(home), so its directory here went to the trash\(remark)")
   }
 }
 

@@ -34,7 +34,7 @@ struct VolumeReceiver: FeatureOperation {
         if transfer.snapshot != nil || transfer.source != nil {
           parts.append((try TransferDirectory(of: volume, in: group, directories), transfer))
         } else if try await !directories.has(volume) {
-          throw Failure("it lacks the folder")
+          throw Failure("it lacks the directory")
         }
       }
       switch stage {

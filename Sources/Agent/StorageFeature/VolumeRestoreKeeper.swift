@@ -152,7 +152,7 @@ struct VolumeRestoreKeeper: Keeper, FeatureOperation {
     }
     if holders.count == 1, found.count == lost.count, !former.contains(node) { return node }
     throw Failure(
-      "there is a folder of it on \(shortList(holders.keys.sorted())), which may "
+      "there is a directory of it on \(shortList(holders.keys.sorted())), which may "
         + "be newer than the backup",
       .refused)
   }

@@ -64,7 +64,7 @@ struct VolumeSender: FeatureOperation {
       let source = transfer.source?.node, source.key == agent.key
     else { throw APIError.forbidden }
     guard try await directories.has(volume) else {
-      throw Failure("\(settings.name) lacks its folder")
+      throw Failure("\(settings.name) lacks its directory")
     }
     if transfer.stage != .copying { try await requireUnmounted(volume) }
     return (volume, transfer)

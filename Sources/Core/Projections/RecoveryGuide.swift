@@ -143,7 +143,7 @@ extension RecoveryFacts {
 
   private var withoutObjects: RecoveryGuide {
     RecoveryGuide(
-      "the datastore's folder is missing or empty, and no other node has the objects",
+      "the datastore's directory is missing or empty, and no other node has the objects",
       lost: sinceBackup, type: moveNode, on: agent == .running ? afterStop : nil,
       "If the datastore has a disk of its own, mount that and restart the agent instead. With an "
         + "export, run muster datastore import --force FILE on the running node instead. "
@@ -296,7 +296,7 @@ extension RecoveryFacts {
         lost: outvotedLoss,
         type: "mkdir -p outvoted/log && cp -aT \(outvotedObjects) outvoted/log/datastore && muster "
           + "datastore export saved-objects --data-dir outvoted",
-        "That saves them in a file. Delete both folders once you miss nothing.")
+        "That saves them in a file. Delete both directories once you miss nothing.")
     }
     guard let problem else {
       return RecoveryGuide(

@@ -49,7 +49,8 @@ package struct ProgramSource: Sendable {
     }
     guard given.isEmpty || isMirror || FileStatus(text, followingLinks: true)?.kind == .directory
     else {
-      throw Failure("\(given) is neither a folder nor an address with http:// or https://", .usage)
+      throw Failure(
+        "\(given) is neither a directory nor an address with http:// or https://", .usage)
     }
   }
 

@@ -38,7 +38,7 @@ struct Transfer: Sendable {
           + "the setting version.NAME"
       default:
         "Repeat the command to go on. Behind a proxy, set https_proxy; without internet, give a "
-          + "mirror or a folder with --from"
+          + "mirror or a directory with --from"
       }
     return Failure(
       "cannot get \(url): \(escapedForDisplay(String(reason))). \(advice)",

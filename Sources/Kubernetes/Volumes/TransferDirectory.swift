@@ -133,11 +133,11 @@ package struct TransferDirectory: Sendable {
   private func markWhole() async throws {
     try await LocalMachine.change(wholeMark) {
       guard let new = try PathReader.status(of: data), new.kind == .directory else {
-        throw Failure("the data is no folder")
+        throw Failure("the data is no directory")
       }
       if let old = try PathReader.status(of: home), old.kind == .directory, old.device != new.device
       {
-        throw Failure("a disk is mounted at \(home), so that folder cannot be replaced")
+        throw Failure("a disk is mounted at \(home), so that directory cannot be replaced")
       }
       try dataDirectory.makeDirectory(directories.trash)
       try dataDirectory.write([], to: $0)

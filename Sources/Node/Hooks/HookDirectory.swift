@@ -59,7 +59,7 @@ package struct HookDirectory: Sendable {
   private init(path hooksPath: String) {
     guard let info = FileStatus(hooksPath) else { return }
     guard info.kind == .directory else {
-      refusal = "\(hooksPath) is not a folder (symbolic links are not followed)"
+      refusal = "\(hooksPath) is not a directory (symbolic links are not followed)"
       return
     }
     if let flaw = Self.permissionProblem(info, hooksPath) {

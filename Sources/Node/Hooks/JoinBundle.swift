@@ -62,7 +62,7 @@ package struct JoinBundle: Sendable {
         throw refusal(subdirectory, "is gone; try again")
       }
       guard info.kind == .directory else {
-        throw refusal(subdirectory, "is not a folder (symbolic links are not followed)")
+        throw refusal(subdirectory, "is not a directory (symbolic links are not followed)")
       }
       try requirePrivate(info, subdirectory, others: 0o022)
       let names: [String]
@@ -134,8 +134,11 @@ package struct JoinBundle: Sendable {
     guard path.unicodeScalars.allSatisfy({ $0.value >= 32 && !(0x7f...0x9f).contains($0.value) })
     else { return "has control characters in its name" }
     let parts = path.split(separator: "/", omittingEmptySubsequences: false)
-    guard parts.count <= maximumDepth else { return "is more than \(maximumDepth) folders deep" }
-    return parts.contains { $0.isEmpty || $0 == "." || $0 == ".." } ? "is outside the folder" : nil
+    guard parts.count <= maximumDepth else {
+      return "is more than \(maximumDepth) directories deep"
+    }
+    return parts.contains { $0.isEmpty || $0 == "." || $0 == ".." }
+      ? "is outside the directory" : nil
   }
 
   // MARK: Encoding
@@ -191,7 +194,9 @@ package struct JoinBundle: Sendable {
       var parent = path[...]
       while let slash = parent.lastIndex(of: "/") {
         parent = parent[..<slash]
-        if paths.contains(String(parent)) { throw refuse("hold \(parent) as file and as folder") }
+        if paths.contains(String(parent)) {
+          throw refuse("hold \(parent) as file and as directory")
+        }
       }
     }
     files.sort { $0.path.utf8.lexicographicallyPrecedes($1.path.utf8) }

@@ -105,7 +105,7 @@ extension DataDirectory {
       throw Failure("cannot move \(source) to \(target): they are on different disks")
     }
     guard !hasContent(target) else {
-      throw Failure("cannot move \(source) to \(target): that folder is not empty")
+      throw Failure("cannot move \(source) to \(target): that directory is not empty")
     }
     try write(Array(names[1].utf8), to: discardMark)
     do throws(Failure) {
@@ -131,7 +131,8 @@ extension DataDirectory {
   private func requireDisks() throws(Failure) {
     for link in [log, datastore]
     where exists(link) && FileStatus(link, followingLinks: true) == nil {
-      throw Failure("\(link) is a link to a folder that is missing. Mount its disk, and try again")
+      throw Failure(
+        "\(link) is a link to a directory that is missing. Mount its disk, and try again")
     }
   }
 
@@ -152,7 +153,7 @@ extension DataDirectory {
   /// no command takes a part of a log for a whole one.
   private func contents(of directory: String) throws(Failure) -> [String] {
     guard var names = try? FileManager.default.contentsOfDirectory(atPath: directory) else {
-      throw Failure("cannot read folder \(directory)")
+      throw Failure("cannot read directory \(directory)")
     }
     if directory == log, Self.isLinkOrMount(log) {
       names.removeAll { !EventLog.fileNames.contains($0) && $0 != "datastore" }

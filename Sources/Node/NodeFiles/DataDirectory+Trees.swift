@@ -41,7 +41,7 @@ extension DataDirectory {
     do {
       names = try FileManager.default.contentsOfDirectory(atPath: directory)
     } catch {
-      throw Failure("cannot read folder \(directory): \(error)")
+      throw Failure("cannot read directory \(directory): \(error)")
     }
     for name in names { try removeTree("\(directory)/\(name)") }
     try removeEmptyDirectory(directory)

@@ -80,8 +80,8 @@ package struct DataDirectory: Sendable {
     }
     guard info.kind == .directory else {
       throw Failure(
-        "cannot use data dir \(path): it is not a folder (symbolic links are not followed); "
-          + "name a folder with --data-dir")
+        "cannot use data dir \(path): it is not a directory (symbolic links are not followed); "
+          + "name a directory with --data-dir")
     }
     guard info.owner == geteuid() else {
       throw Failure(
@@ -106,7 +106,7 @@ package struct DataDirectory: Sendable {
     let parent = FileSystem.parent(of: directory)
     if parent != directory, !exists(parent) { try makeDirectory(parent) }
     guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
-      throw .system("make folder", directory)
+      throw .system("make directory", directory)
     }
     try syncDirectory(parent)
   }
@@ -224,7 +224,9 @@ package struct DataDirectory: Sendable {
   }
 
   func syncDirectory(_ directory: String) throws(Failure) {
-    if let step = FileSystem.syncDirectory(directory) { throw .system("\(step) folder", directory) }
+    if let step = FileSystem.syncDirectory(directory) {
+      throw .system("\(step) directory", directory)
+    }
   }
 }
 

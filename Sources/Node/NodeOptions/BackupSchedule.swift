@@ -41,7 +41,7 @@ package struct BackupSchedule: Equatable, Sendable {
     }
     guard let count = Int(values[1]), count > 0 else { throw wrong("keep 1 backup or more") }
     guard values[2].hasPrefix("/"), isPrintable(values[2]) else {
-      throw wrong("the folder must be a path that begins with /")
+      throw wrong("the directory must be a path that begins with /")
     }
     kept = count
     directory = values[2]

@@ -102,7 +102,8 @@ package struct OptionDefinition: Sendable {
 
   /// What a running agent does beside the membership.
   private static let services: [OptionDefinition] = [
-    Self("kubernetes", .directory(\.kubernetes), "Run Kubernetes from the programs in this folder"),
+    Self(
+      "kubernetes", .directory(\.kubernetes), "Run Kubernetes from the programs in this directory"),
     Self(
       "label", .list(\.labels, "key=value"), "A label with which the Node registers, repeatable"),
     Self(
@@ -119,7 +120,7 @@ package struct OptionDefinition: Sendable {
       default: "cluster.local"),
     Self(
       "backup", .text(\.backup, "schedule"),
-      "Make backups on this schedule, like \"every 6h, keep 12, to FOLDER\""),
+      "Make backups on this schedule, like \"every 6h, keep 12, to DIRECTORY\""),
     Self(
       "hook-timeout", .text(\.hookTimeout, "duration"),
       "How long one program in DATA_DIR/hooks.d may take",

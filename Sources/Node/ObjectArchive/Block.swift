@@ -120,7 +120,8 @@ struct BlockHead {
 /// A later release has written the file.
 struct LaterFormat: Error, CustomStringConvertible {
   let description =
-    "a later release of muster has written the archive. Upgrade again, or delete the folder history"
+    "a later release of muster has written the archive. Upgrade again, or delete the "
+    + "directory history"
 }
 
 extension ProtobufWriter {

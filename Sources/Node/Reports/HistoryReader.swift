@@ -57,12 +57,12 @@ package struct HistoryReader: Sendable {
       for path in ["/history.muster", "/muster-support/history.muster"]
       where candidate.exists(candidate.path + path) {
         throw Failure(
-          "cannot read \(file): it is a folder made by muster bundle; read its history with "
+          "cannot read \(file): it is a directory made by muster bundle; read its history with "
             + "--file " + shellQuoted(candidate.path + path))
       }
       throw Failure(
         "cannot read \(file): it has no log (files identity and data.mdb), and neither has its "
-          + "subfolder log")
+          + "subdirectory log")
     }
     return HistoryReader(
       history: EventHistory(try openExport(file)), log: nil, directory: nil, position: nil)

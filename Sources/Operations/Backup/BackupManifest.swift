@@ -72,7 +72,7 @@ struct SavedFile: Codable {
         let content = try FileManager.default.contentsOfDirectory(atPath: path + "/")
         names += content.sorted().map { "\(name)/\($0)" }
       } else {
-        report("warning: \(path) is left out: it is no file, folder or link to a file")
+        report("warning: \(path) is left out: it is no file, directory or link to a file")
       }
     }
     do {

@@ -60,7 +60,7 @@ package struct CheckedBackup {
     }
     throw Failure(
       "no backup was taken: the new file cannot be read back (\(finding)). Check the disk of "
-        + "\(FileSystem.parent(of: path)), or name another folder", .damaged)
+        + "\(FileSystem.parent(of: path)), or name another directory", .damaged)
   }
 
   /// Returns the same name for a key and its certificate: neither is of use without the other.

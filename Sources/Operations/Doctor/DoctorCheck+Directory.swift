@@ -19,7 +19,7 @@ extension DoctorCheck {
           next: facts.initCommand)
       }
       guard root.kind == .directory else {
-        return .fail("\(facts.directory) is not a folder", next: "ls -ld \(facts.path())")
+        return .fail("\(facts.directory) is not a directory", next: "ls -ld \(facts.path())")
       }
       if facts.isHung {
         return .fail(

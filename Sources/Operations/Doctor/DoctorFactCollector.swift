@@ -114,7 +114,7 @@ struct DoctorFactCollector: Sendable {
       ? directory.exists("/run/systemd/timesync/synchronized") : nil
     facts.addresses = ThisMachine.addresses().map(\.host)
     guard let own = DoctorFiles.file(directory.path, named: "") else {
-      if errno == EACCES { facts.accessProblem = "a parent folder cannot be accessed" }
+      if errno == EACCES { facts.accessProblem = "a parent directory cannot be accessed" }
       return facts
     }
     facts.files = [own]

@@ -18,7 +18,7 @@ package struct ObjectDecoder: Sendable {
       ["kube-apiserver", "kubectl"].allSatisfy({ access("\(programDirectory)/\($0)", X_OK) == 0 })
     else {
       throw Failure(
-        "that needs kube-apiserver and kubectl in the folder from which muster runs Kubernetes, "
+        "that needs kube-apiserver and kubectl in the directory from which muster runs Kubernetes, "
           + "and this node lacks them. Type it on another control-plane node")
     }
     programs = programDirectory

@@ -51,7 +51,7 @@ struct AgentFlags<Command: TakesAgentOptions>: ParsableArguments, CustomReflecta
     switch option.property {
     case .text(_, let value): return Option<String?>(name: name, help: help(value))
     case .directory:
-      return Option<String?>(name: name, help: help("folder"), completion: .directory)
+      return Option<String?>(name: name, help: help("directory"), completion: .directory)
     case .number(_, let value): return Option<Int?>(name: name, help: help(value))
     case .list(_, let value):
       return Option<[String]>(wrappedValue: [], name: name, help: help(value))

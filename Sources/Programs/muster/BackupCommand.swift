@@ -40,12 +40,12 @@ struct BackupCommand: AsyncParsableCommand {
 
   @OptionGroup var agent: LocalAgent
   @Argument(
-    file: "The file to create, or a folder to create one in; - for standard output.",
+    file: "The file to create, or a directory to create one in; - for standard output.",
     valueName: "file")
   var target: String?
   @Option(
     help: ArgumentHelp(
-      "Then delete this node's older backups in the folder, so that this many stay.",
+      "Then delete this node's older backups in the directory, so that this many stay.",
       valueName: "count"))
   var keep: Int?
   @Flag(help: "First read all backups at the target, and repair what is damaged.")
@@ -61,7 +61,7 @@ struct BackupCommand: AsyncParsableCommand {
     }
     let isForFile = keep != nil || secret.keyFile != nil || secret.passphrase
     if target?.isEmpty ?? isForFile || target == "-" && isatty(STDOUT_FILENO) == 1 {
-      throw ValidationError("name a file or a folder for the backup")
+      throw ValidationError("name a file or a directory for the backup")
     }
     if let target, !LocalAgent.exists(target + "/.") { try Self.requireFileName(target) }
   }
@@ -153,7 +153,7 @@ struct BackupCommand: AsyncParsableCommand {
     let destination = isDirectory || keep != nil ? target : FileSystem.parent(of: target)
     guard LocalAgent.exists(destination + "/.") else {
       throw Failure(
-        "there is no folder \(escapedForDisplay(destination)) for the backup. Create it, or "
+        "there is no directory \(escapedForDisplay(destination)) for the backup. Create it, or "
           + "mount its disk")
     }
     if !isDirectory { try NewFile.requireUnused(target) }

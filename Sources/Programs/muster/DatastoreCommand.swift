@@ -58,7 +58,7 @@ struct DatastoreCommand: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @Argument(
-      help: ArgumentHelp("The folder for the three files.", valueName: "folder"),
+      help: ArgumentHelp("The directory for the three files.", valueName: "directory"),
       completion: .directory)
     var path: String
 
@@ -75,7 +75,7 @@ struct DatastoreCommand: AsyncParsableCommand {
       ]
       for (name, _, _) in files where destination.exists("\(destination.path)/\(name)") {
         throw Failure(
-          "cannot write \(destination.path)/\(name): it exists already; name another folder")
+          "cannot write \(destination.path)/\(name): it exists already; name another directory")
       }
       for (name, text, mode) in files {
         try destination.write(

@@ -7,7 +7,7 @@ struct DigestDirectory: ParsableCommand {
     commandName: "digest-folder", abstract: "Print the digest by which a move verifies a volume.",
     shouldDisplay: false)
 
-  @Argument(help: ArgumentHelp(valueName: "folder")) var path: String
+  @Argument(help: ArgumentHelp(valueName: "directory")) var path: String
 
   func run() throws {
     Terminal.out(try DirectoryDigest.of(path) + "\n")

@@ -12,7 +12,7 @@ import Reports
 /// Which history to read.
 struct HistoryOrigin: ParsableArguments {
   @OptionGroup var agent: LocalAgent
-  @Option(file: "Read a file that muster export wrote, or a folder that holds a log, instead.")
+  @Option(file: "Read a file that muster export wrote, or a directory that holds a log, instead.")
   var file: String?
 
   /// The option with which another command reads the same history, after a space.

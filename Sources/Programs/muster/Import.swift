@@ -10,8 +10,8 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
     commandName: "import",
     abstract: "Create a log from an exported file, to read it or to start a new cluster.",
     discussion: """
-      With a folder: makes a copy to read with --file FOLDER. No agent runs on it, and an existing \
-      folder is not touched.
+      With a directory: makes a copy to read with --file DIRECTORY. No agent runs on it, and an \
+      existing directory is not touched.
 
       With --seed: replaces a cluster that has no node left, and is refused while one answers. The \
       new cluster has the old one's whole history, and this node as its only member, with the name \
@@ -35,7 +35,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   @Argument(file: "What muster export wrote.")
   var file: String
   @Argument(
-    help: ArgumentHelp("The folder to create; none with --seed.", valueName: "folder"),
+    help: ArgumentHelp("The directory to create; none with --seed.", valueName: "directory"),
     completion: .directory)
   var destination: String?
   @Flag(help: "Start a new cluster in the data directory.")
@@ -49,7 +49,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
 
   func validate() throws {
     if seed == (destination != nil) {
-      throw ValidationError("give a folder to create, or --seed to start a new cluster")
+      throw ValidationError("give a directory to create, or --seed to start a new cluster")
     }
     if !seed, node.given != AgentOptions() || optionsFile.config != nil || reason != nil || force {
       throw ValidationError("--reason, --force and the options about the node need --seed")

@@ -50,7 +50,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   var tokenFile: String?
   @Flag(help: "Keep applications off all control-plane nodes, also off later ones.")
   var dedicatedServers = false
-  @Flag(help: "Only get the programs, and print their folder.")
+  @Flag(help: "Only get the programs, and print their directory.")
   var fetchOnly = false
 
   func validate() throws {

@@ -19,7 +19,7 @@ struct Kubectl: AsyncParsableCommand {
     abstract: "Run kubectl with this node's kubeconfig.",
     discussion: """
       All arguments go to kubectl, except --data-dir, which selects the local agent. It is the \
-      kubectl in the folder of the agent's --kubernetes, or else the one in PATH. \
+      kubectl in the directory of the agent's --kubernetes, or else the one in PATH. \
       If kubectl is not installed, get nodes works all the same. A user without root needs a \
       kubeconfig of their own, from muster user add.
 

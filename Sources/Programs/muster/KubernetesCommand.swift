@@ -203,7 +203,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @Option(
-      help: ArgumentHelp("The folder with the programs. It must stay.", valueName: "folder"),
+      help: ArgumentHelp("The directory with the programs. It must stay.", valueName: "directory"),
       completion: .directory)
     var from: String
 

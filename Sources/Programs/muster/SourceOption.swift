@@ -8,8 +8,8 @@ import Projections
 struct SourceOption: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "A mirror of the projects' servers, or a folder with such a mirror or with the programs.",
-      valueName: "mirror-or-folder"), completion: .directory)
+      "A mirror of the projects' servers, or a directory with such a mirror or with the programs.",
+      valueName: "mirror-or-directory"), completion: .directory)
   var from: String?
   @Option(
     name: .customLong("with"),

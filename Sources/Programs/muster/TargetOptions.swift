@@ -18,7 +18,7 @@ struct TargetOptions: ParsableArguments {
   var credentials: String?
   @Option(
     help: ArgumentHelp(
-      "Where restic comes from, as in muster init.", valueName: "mirror-or-folder"),
+      "Where restic comes from, as in muster init.", valueName: "mirror-or-directory"),
     completion: .directory)
   var from: String?
   @OptionGroup var moment: BackupMoment

@@ -18,7 +18,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       earlier program back, and the upgrade pauses: see muster rollout.
 
       Kubernetes: after muster init, this node gets the programs as init does, and the others get \
-      them from it. Otherwise, first unpack them into the same folder on all nodes. For a new \
+      them from it. Otherwise, first unpack them into the same directory on all nodes. For a new \
       minor version, each node is drained.
 
       muster: name its package files, one for each kind of machine. The word muster takes the \
@@ -37,12 +37,12 @@ struct UpgradeCommand: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Argument(
     help: ArgumentHelp(
-      "A release of Kubernetes, or the folder with its programs; or muster, or its packages. With "
-        + "--kubernetes, 1.37 is the folder 1.37 beside the one in use.",
+      "A release of Kubernetes, or the directory with its programs; or muster, or its packages. "
+        + "With --kubernetes, 1.37 is the directory 1.37 beside the one in use.",
       valueName: "target"), completion: .file())
   var targets: [String]
   @OptionGroup var source: SourceOption
-  @Option(file: "The file or folder for the backup (default: archive/ in the data directory).")
+  @Option(file: "The file or directory for the backup (default: archive/ in the data directory).")
   var backup: String?
   @Flag(help: "Take no backup.")
   var noBackup = false
@@ -94,7 +94,7 @@ struct UpgradeCommand: AsyncParsableCommand {
     } else if source.from != nil || !source.choices.isEmpty {
       let option = source.from == nil ? "--with" : "--from"
       throw ValidationError(
-        "\(option) is for programs that muster init has fetched; name the folder")
+        "\(option) is for programs that muster init has fetched; name the directory")
     }
     try await checkAndBackUp(before: plan)
     try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)

@@ -62,7 +62,7 @@ struct VolumeCommand: AsyncParsableCommand {
       usage: "muster volume move <claim> ... <node>",
       discussion: """
         The data is copied while their pods run. Then those are deleted, and start on that node \
-        once it has the rest. The old folder goes to the trash. Name all claims of a pod \
+        once it has the rest. The old directory goes to the trash. Name all claims of a pod \
         together: all of them move, or none.
 
         Examples:
@@ -78,7 +78,7 @@ struct VolumeCommand: AsyncParsableCommand {
     var cancel = false
     @Flag(
       name: .customLong("use-folder"),
-      help: "Take the folder that the node has already, in place of the data in use.")
+      help: "Take the directory that the node has already, in place of the data in use.")
     var usesDirectory = false
     @OptionGroup var options: TransferOptions
 
@@ -104,8 +104,8 @@ struct VolumeCommand: AsyncParsableCommand {
       commandName: "restore", abstract: "Take volumes back to a backup.",
       discussion: """
         Later writes are lost. The pods are deleted, and start again with the restored data. The \
-        folder that it replaces goes to the trash. A volume whose node is fenced or removed comes \
-        back on another one. All claims that are named go back, or none.
+        directory that it replaces goes to the trash. A volume whose node is fenced or removed \
+        comes back on another one. All claims that are named go back, or none.
 
         A claim that does not exist is created. With --from, that tries a backup without risk.
 

@@ -62,7 +62,7 @@ def test_backup_trouble(cluster: Cluster) -> None:
     write(server.path("/root/wrong.env"), CREDENTIALS.replace(SECRET, "wrong"))
     refused("a wrong key is refused", server, "muster set backup.key=/root/other.key", "another key")
     refused("so are wrong credentials", server, "muster set backup.credentials=/root/wrong.env", "nothing was changed")
-    refused("and a folder that is missing", server, "muster set backup.to=/mnt/none", "no folder")
+    refused("and a folder that is missing", server, "muster set backup.to=/mnt/none", "no directory")
 
     BUCKET.stop()
     refused("a target that is away fails a backup", server, "muster backup", "no useful answer")
@@ -119,7 +119,7 @@ def full_target(cluster: Cluster, server: Machine) -> None:
     output = server.shell(f"muster set backup.to={small} 2>&1 || true; umount {small}")
     # Another leader lacks the folder, too.
     is_named = "no space left" in output or f"the cluster: {small} lacks" in output
-    assert "Mount the same shared folder" in output and is_named, f"a full folder that is not shared gave: {output}"
+    assert "Mount the same shared directory" in output and is_named, f"a full folder that is not shared gave: {output}"
     print(f"holds: a folder that is full, or that a node lacks, fails the backup\n{output}")
     cluster.type(server, f"muster set backup.to={TARGET}")
 

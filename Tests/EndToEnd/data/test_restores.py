@@ -168,7 +168,7 @@ def deleted_claim(cluster: Cluster, server: Machine) -> None:
     expect("its volume is retained", server, "muster volume list", "released")
     said = cluster.type(server, f"muster volume restore {notes.CLAIM}")
     advice = said.partition("from its manifest after: ")[2].partition("\n")[0]
-    require("a restore names the retained folder", "passes over the folder" in said and advice != "")
+    require("a restore names the retained folder", "passes over the directory" in said and advice != "")
     expect("the claim has its labels", server, f"{notes.KUBECTL} get pvc --selector app=notes", "Bound", "10Gi")
     require("its volume is retained too", server.shell("muster kubectl get pv").count("Retain") == 2)
     apply_kept(server)

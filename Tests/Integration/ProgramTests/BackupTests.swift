@@ -227,7 +227,7 @@ extension Program {
         try write(key, to: node.data + "/backup.key")
         try await node.start()
         try await eventually("the doctor tells of the missing folder") {
-          try await node.run("doctor", "--check", "BAK-01").out.contains("no folder")
+          try await node.run("doctor", "--check", "BAK-01").out.contains("no directory")
         }
         try write("", to: directory + "/mine")
         try await eventually("two backups were taken, and one is left") {
@@ -236,7 +236,7 @@ extension Program {
         }
         try await eventually("the doctor is content") {
           let text = try await node.run("doctor", "--check", "BAK-01").out
-          return text.contains("the newest is") && !text.contains("no folder")
+          return text.contains("the newest is") && !text.contains("no directory")
         }
         #expect(try await node.stop() == 0)
       }

@@ -171,7 +171,7 @@ extension ProgramInTrouble {
         node.kill()
         try await node.start()
         try await eventually("recover says what is missing") {
-          try await node.run("recover").out.contains("folder is missing")
+          try await node.run("recover").out.contains("directory is missing")
         }
         #expect(try await node.run("verify", "--cluster").code == 65)
         try await node.succeed("datastore", "import", "--force", file)

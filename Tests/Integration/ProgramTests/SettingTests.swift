@@ -34,7 +34,7 @@ extension Program {
 
         let other = sandbox.addNode("m1")
         let bare = try await other.run("import", history, "--seed", "--address", other.address)
-        #expect(bare.err.contains("Copy the folder kubernetes/files"), "\(bare)")
+        #expect(bare.err.contains("Copy the directory kubernetes/files"), "\(bare)")
         let whole = try await node.run("import", old, "--seed", "--address", node.address)
         #expect(whole.code == 0 && !whole.err.contains("warning"), "\(whole)")
         try FileManager.default.copyItem(atPath: old + "/args", toPath: node.data + "/args")

@@ -260,7 +260,7 @@ struct HookDirectoryTests {
     #expect(HookDirectory(scratch.directory).refusal == nil)
     try scratch.createDirectory("other")
     try scratch.link("hooks.d", to: scratch.directory.path + "/other")
-    #expect(HookDirectory(scratch.directory).refusal?.contains("not a folder") == true)
+    #expect(HookDirectory(scratch.directory).refusal?.contains("not a directory") == true)
   }
 }
 

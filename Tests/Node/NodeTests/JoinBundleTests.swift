@@ -100,7 +100,7 @@ struct JoinBundleTests {
     #expect(refusal(scratch)?.contains("pki, which joiners are to be given, is a symbolic") == true)
     try FileManager.default.removeItem(atPath: scratch.directory.bundle + "/control-plane")
     try scratch.link("bundle/control-plane", to: scratch.directory.path)
-    #expect(refusal(scratch)?.contains("not a folder") == true)
+    #expect(refusal(scratch)?.contains("not a directory") == true)
   }
 
   @Test(

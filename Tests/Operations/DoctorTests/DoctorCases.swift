@@ -73,7 +73,7 @@ extension DoctorTests {
     DoctorCase("SYS-06", .warn) { $0.accessProblem = "only uid 0 can read the data dir" },
     DoctorCase("SYS-06", .fail) { $0.agent?.owner = 33 },
     DoctorCase("BAK-01", .warn) { $0.backup?.ageSeconds += 1 },
-    DoctorCase("BAK-01", .warn) { $0.backup?.failure = "there is no folder /mnt/backups" },
+    DoctorCase("BAK-01", .warn) { $0.backup?.failure = "there is no directory /mnt/backups" },
     DoctorCase("DIR-01", .fail) { $0.files = [] },
     DoctorCase("DIR-01", .fail) { $0.files[0].kind = .file },
     DoctorCase("DIR-01", .fail) {

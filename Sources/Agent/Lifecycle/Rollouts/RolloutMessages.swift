@@ -43,7 +43,7 @@ enum RolloutMessages {
 
   static func releasesDiffer(_ releases: [String: String]) -> APIError {
     let found = releases.sorted { $0.key < $1.key }.map { "\($0.value) has \($0.key)" }
-    return conflict("in that folder, \(joinedList(found, "and")). Put one release on all nodes")
+    return conflict("in that directory, \(joinedList(found, "and")). Put one release on all nodes")
   }
 
   static func podsFail(_ reason: String) -> APIError { APIError("\(reason). See: muster status") }

@@ -111,7 +111,7 @@ enum RolloutRules {
     else { throw RolloutMessages.releasesDiffer(releases) }
     for server in cluster.controlPlane where server.runs(.apiserver) {
       if let why = cluster.skewViolation(of: release, on: server.id, as: .controlPlane) {
-        throw RolloutMessages.conflict("the folder has \(release), but \(why)")
+        throw RolloutMessages.conflict("the directory has \(release), but \(why)")
       }
     }
   }

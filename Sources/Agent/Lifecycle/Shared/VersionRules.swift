@@ -58,6 +58,6 @@ enum VersionRules {
     }
     throw APIError(
       "cannot \(action): \(record.name) has Kubernetes \(release), but \(violation). Give it a "
-        + "release that fits: muster kubernetes upgrade --from FOLDER", code: .version, .refused)
+        + "release that fits: muster kubernetes upgrade --from DIRECTORY", code: .version, .refused)
   }
 }

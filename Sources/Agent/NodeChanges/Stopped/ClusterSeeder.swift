@@ -292,7 +292,7 @@ package struct ClusterSeeder {
     if let datastorePath = log.map({ $0.directory + "/datastore" }) {
       let option = deadNode?.directory.option ?? ""
       let advice =
-        "Save what is intact with muster datastore export FILE\(option), and move that folder "
+        "Save what is intact with muster datastore export FILE\(option), and move that directory "
         + "aside. Then repeat the command, and load the file"
       GuardedLogReader.reportDamage(of: datastorePath, advice: advice)
       if let old = try StoredDatastore.open(datastorePath, in: directory, orElse: advice) {

@@ -124,7 +124,7 @@ extension ClusterSeeder {
     guard !missing.isEmpty else { return }
     report(
       "warning: the settings name files that were not found, and Kubernetes does not start "
-        + "without them. Copy the folder kubernetes/files of an old control-plane node to "
+        + "without them. Copy the directory kubernetes/files of an old control-plane node to "
         + "\(directory.kubernetes)")
   }
 

@@ -3,7 +3,7 @@ import PlainText
 /// Where backups go: a bucket, a server with SFTP, or a directory that all nodes share.
 package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
   package static let forms: String =
-    "like s3:https://HOST/BUCKET, sftp:USER@HOST:/FOLDER or /FOLDER"
+    "like s3:https://HOST/BUCKET, sftp:USER@HOST:/DIRECTORY or /DIRECTORY"
 
   /// What the time between two backups may be.
   package static let intervals: ClosedRange<Duration> = .seconds(60) ... .seconds(30 * 86_400)
@@ -47,7 +47,7 @@ package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {
 
 extension SettingType<BackupTarget?> {
   static var backupTarget: Self {
-    let summary = "a bucket, an SFTP server or a folder"
+    let summary = "a bucket, an SFTP server or a directory"
     let syntax = SettingSyntax(summary: summary, normalized: BackupTarget.normalized) {
       key, value in
       // The value is not quoted, since it may have a password.

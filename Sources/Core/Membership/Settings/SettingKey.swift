@@ -76,7 +76,7 @@ package enum SettingKey {
   /// Returns why no rollout can have a setting; nil if one can.
   package static func problem(_ setting: Setting) -> String? {
     let key = setting.key
-    if key == release { return "the release changes by: muster upgrade VERSION-OR-FOLDER" }
+    if key == release { return "the release changes by: muster upgrade VERSION-OR-DIRECTORY" }
     if PolicyRow(named: key) != nil {
       return "\(key) needs no rollout; set it with a command of its own"
     }

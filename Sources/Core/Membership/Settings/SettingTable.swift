@@ -48,7 +48,7 @@ package struct SettingTable: Sendable {
     help: "the addresses that another network plugin gives to pods", page: "Tasks/AddOns.md")
   package let storage = SettingRow(
     "hostpath-storage", .onOff, default: "on",
-    help: "whether claims get folders on the nodes as volumes", page: "Tasks/Volumes.md")
+    help: "whether claims get directories on the nodes as volumes", page: "Tasks/Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, default: "off", help: "whether Traefik serves Ingresses",
     page: "Tasks/Ingress.md")

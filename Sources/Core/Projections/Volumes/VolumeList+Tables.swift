@@ -21,7 +21,7 @@ extension VolumeList {
       Self.table(["SERVER", "FENCE HOOK"], (fenceHooks ?? []).map { [$0.node, $0.words] }),
       Self.table(["CLAIM", "PROBLEM"], notSaved.map { [$0.claim, "not saved: \($0.reason)"] }),
       Self.table(
-        ["UNUSED FOLDER", "NODE", "CLAIM"], strays.map { [$0.path, $0.node, $0.claim ?? "-"] }),
+        ["UNUSED DIRECTORY", "NODE", "CLAIM"], strays.map { [$0.path, $0.node, $0.claim ?? "-"] }),
       Self.table(
         ["DELETED CLAIM", "BACKUP", "VOLUME"],
         deleted.map { [$0.claim.isEmpty ? "-" : $0.claim, $0.backup?.age ?? "none", $0.volume] }),

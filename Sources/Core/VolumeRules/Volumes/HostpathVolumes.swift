@@ -20,7 +20,7 @@ extension PersistentVolumeClaim {
 
   /// Why no directory can be its volume; nil if one can.
   var obstacle: String? {
-    if spec.volumeMode == "Block" { return "a folder is no block device" }
+    if spec.volumeMode == "Block" { return "a directory is no block device" }
     if spec.selector != nil || spec.dataSourceRef != nil {
       return "it has a selector or a data source"
     }

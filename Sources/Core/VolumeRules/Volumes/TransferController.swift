@@ -302,7 +302,7 @@ struct TransferController: Controller {
     guard case .directory = search?.result else { return }
     for member in former {
       _ = pass.ask(
-        "move the old folder of the volume \(volume) on \(member.name) to the trash",
+        "move the old directory of the volume \(volume) on \(member.name) to the trash",
         VolumeErrand.volumeJob(.retire(volume: volume, placement: placement.index), on: member.id))
     }
   }

@@ -52,7 +52,8 @@ extension VolumeController {
       return "if \(node) comes back: muster rejoin there; if it is gone for good,"
     }
     return pass.isLeftBehind(node)
-      ? "join \(node) again; if it is gone for good," : "bring the machine or the folders back; or"
+      ? "join \(node) again; if it is gone for good,"
+      : "bring the machine or the directories back; or"
   }
 
   func warnOfArbiters(

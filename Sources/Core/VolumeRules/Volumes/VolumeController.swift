@@ -174,7 +174,7 @@ struct VolumeController: Controller {
       [nil, Self.provisioner].contains(classes[claim.spec.storageClassName]?.provisioner)
     else { return nil }
     let reply = pass.ask(
-      "make a folder for the claim \(claim.fullName) on \(member.name)",
+      "make a directory for the claim \(claim.fullName) on \(member.name)",
       VolumeErrand.makeDirectory(volume: claim.plannedVolume, on: member.id))
     guard case .directory(let path) = reply?.result else { return reply?.failure }
 

@@ -30,7 +30,8 @@ extension VolumeState {
       withdrawal.problem = VolumeEvent.recordable(problem)
       return withdrawal
     }
-    let warning = isHalfway(group) ? ". Some folders may be replaced: restore the claims again" : ""
+    let warning =
+      isHalfway(group) ? ". Some directories may be replaced: restore the claims again" : ""
     return TransferStep(
       group: group, from: stage, to: .failed, problem: VolumeEvent.recordable(problem) + warning)
   }

@@ -12,7 +12,7 @@ extension ResticRepository {
     let sign = target.repository(of: SavedData.cluster) + "/config"
     guard target.isDirectory, try await !Self.targetHas(sign) else { return }
     throw Failure(
-      "\(target) lacks the cluster's backups. Mount the same shared folder there on every node. "
+      "\(target) lacks the cluster's backups. Mount the same shared directory there on every node. "
         + "If they are gone for good: muster unset backup.to, and set it again")
   }
 
@@ -27,7 +27,7 @@ extension ResticRepository {
     let problem =
       output.ending == .timedOut
       ? "\(escapedForDisplay(path)) gives no answer in time" : output.summary
-    throw Failure("\(problem). Check that folder's mount and its server", .unreachable)
+    throw Failure("\(problem). Check that directory's mount and its server", .unreachable)
   }
 
   /// Returns whether the target is on the same disk as a path, if only on another partition.

@@ -117,7 +117,7 @@ package struct ResticRepository: Sendable {
     guard output.errors.firstRange(of: "already contains") == nil else {
       throw Failure(
         "\(target.repository(of: name)) has lost its file config. Bring that "
-          + "back, or move the folder aside"
+          + "back, or move the directory aside"
       )
     }
     try check(output)
@@ -212,7 +212,7 @@ package struct ResticRepository: Sendable {
       throw Failure(
         "the backups at \(escapedForDisplay(target.repository(of: name))) are "
           + "encrypted with another key, "
-          + "or have lost their folder keys", .identity)
+          + "or have lost their directory keys", .identity)
     case Code.locked:
       throw Failure(
         "another restic has locked \(escapedForDisplay(target.repository(of: name))); a stale lock "

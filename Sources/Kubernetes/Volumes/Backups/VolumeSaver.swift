@@ -103,7 +103,7 @@ package struct VolumeSaver: Sendable {
     guard let status = try await LocalMachine.status(of: path, followingLinks: true),
       status.kind == .directory
     else {
-      throw Failure("the folder of \(volume.claim) is missing")
+      throw Failure("the directory of \(volume.claim) is missing")
     }
     let backup = try await VerifiedBackup(in: repository(volume.name), of: cluster, context)
     return Part(
@@ -114,7 +114,7 @@ package struct VolumeSaver: Sendable {
   private func requireSameDirectories(_ parts: [Part]) async throws {
     for part in parts
     where try await LocalMachine.status(of: part.path, followingLinks: true)?.inode != part.inode {
-      throw Failure("the folder of \(part.volume.claim) was replaced meanwhile")
+      throw Failure("the directory of \(part.volume.claim) was replaced meanwhile")
     }
   }
 

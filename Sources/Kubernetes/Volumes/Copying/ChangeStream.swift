@@ -10,7 +10,7 @@ final class ChangeStream: DirectorySink {
   /// The numbers are part of the protocol.
   private enum Kind: Int64 { case end = 1, directory, file, data, hole, special, hardLink, finish }
 
-  private static let malformed = Failure("the changes of the folder are cut off or malformed")
+  private static let malformed = Failure("the changes of the directory are cut off or malformed")
 
   private let stream: UnsafeMutablePointer<FILE>
 

@@ -97,7 +97,7 @@ final class DirectoryReader {
 
   private func copyDirectory(_ entry: Entry) throws -> Bool {
     guard entry.path.count < Self.depthLimit else {
-      throw Failure("it has folders that are \(Self.depthLimit) deep")
+      throw Failure("it has directories that are \(Self.depthLimit) deep")
     }
     let isQuiet = entry.isQuiet
     guard let directory = OpenDirectory(entry.name, in: entry.directory),
