@@ -47,7 +47,7 @@ struct BackupScheduleKeeper: Keeper {
     if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall) {
       // The wall clock may be set meanwhile.
       pass.again(after: min(left, Self.checkInterval))
-      try await local?.giveWay()
+      try await local?.reclaimSpace()
       return
     }
     if let local, try await !isReady(for: local, log, &pass) {

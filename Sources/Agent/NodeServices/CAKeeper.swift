@@ -9,7 +9,7 @@ import NodeRuntime
 import Platform
 import Projections
 
-/// Follows rotations of the Kubernetes CA that no command brings to this control-plane node.
+/// Follows a rotation of the Kubernetes CA if its command has not reached this control-plane node.
 ///
 /// Nodes restart their API servers for it, so `muster kubernetes rotate-ca` asks one after another.
 /// A node that was not asked follows by itself: at once after a start, else later.

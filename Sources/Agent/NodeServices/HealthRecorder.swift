@@ -7,7 +7,7 @@ import Platform
 import Projections
 import Synchronization
 
-/// Asks what `muster health` asks while this node leads, so that the log records what fails there.
+/// Runs the checks of `muster health` while this node leads, so that the log records the failures.
 final class HealthRecorder: NodeService {
   private let node: ControlPlane
   private let directory: DataDirectory

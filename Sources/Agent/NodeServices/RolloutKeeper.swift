@@ -7,8 +7,8 @@ import NodeRuntime
 import Platform
 import Projections
 
-/// Takes the steps of a rollout while this node leads. It remembers nothing that matters: the next
-/// leader repeats the step that the log has, which every step allows.
+/// Takes the steps of a rollout while this node leads. Its own state may be lost: the next leader
+/// repeats the step that the log names, and every step is safe to repeat.
 struct RolloutKeeper: Keeper {
   /// A node that reboots counts as in contact for much less than this.
   private static let requestGracePeriod = Duration.seconds(120)

@@ -2,8 +2,8 @@ import Membership
 import NodeKit
 import Projections
 
-/// While this node leads, asks now and then what `muster health` asks about the workloads, so that
-/// `status` and the metrics have it, too.
+/// While this node leads, regularly runs the check of the workloads that `muster health` has, so
+/// that `status` and the metrics show its result, too.
 struct WorkloadAlertKeeper: Keeper {
   let condition = ConditionID.workloads
   let duty = "check the workloads"

@@ -24,7 +24,7 @@ struct TransferPlanner: FeatureOperation {
     var backup: StoredBackup?
     /// The newer backups that it passes over, since they lack data.
     var damaged: [StoredBackup] = []
-    /// Whether it puts a folder into the trash of the node that gets it.
+    /// Whether it puts a directory into the trash of the node that gets it.
     var replacesFolder = false
     /// What it does, for the operator.
     var sentence: String

@@ -7,9 +7,9 @@ import Platform
 import Projections
 import Volumes
 
-/// Deletes the volumes that have been in the trash for long enough. If the trash takes room that
-/// the disk lacks, its oldest volumes give way, or else an alert names it. On its first day, a
-/// volume gives way only to keep pods from being evicted.
+/// Deletes the volumes that have been in the trash for long enough. If the disk is short of room,
+/// it deletes the oldest ones early, or else raises an alert about the trash. On its first day in
+/// the trash, a volume is deleted only to keep pods from being evicted.
 struct TrashKeeper: Keeper {
   let condition: ConditionID = "trash"
   let duty = "tidy the directories of the volumes"
@@ -24,15 +24,17 @@ struct TrashKeeper: Keeper {
   private static let startDelay = Duration.seconds(600)
 
   /// The parts of a pass. One that fails holds up no other.
-  private enum Step: CaseIterable { case secure, removeLeftovers, expire, giveWay, warn, saveAges }
+  private enum Step: CaseIterable {
+    case secure, removeLeftovers, expire, reclaimSpace, warn, saveAges
+  }
 
   /// What lasts from one pass to the next.
   struct State {
-    /// Nil before the first pass.
-    var givesWayFrom: Instant?
+    /// From when volumes may be deleted early; nil before the first pass.
+    var reclaimsFrom: Instant?
     var isSecured = false
     var nextSweep = Instant.zero
-    /// What has begun to leave early, and is not in the record yet.
+    /// The early deletions that have begun, and are not in the record yet.
     var unrecorded: VolumeDirectories.TrashEntry?
     /// The size of the trash, for as long as it has these entries.
     var measured: (entries: [VolumeDirectories.TrashEntry], size: DiskAmount) = ([], DiskAmount())
@@ -40,10 +42,10 @@ struct TrashKeeper: Keeper {
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let now = pass.clock.now
-    if state.givesWayFrom == nil {
+    if state.reclaimsFrom == nil {
       // What is deleted from now on belongs to no restored cluster.
       let isEmpty = try await directories.trashEntries().isEmpty
-      state.givesWayFrom = isEmpty ? now : now + Self.startDelay
+      state.reclaimsFrom = isEmpty ? now : now + Self.startDelay
     }
     pass.again(after: Self.lookInterval)
     let sweeps = now >= state.nextSweep
@@ -54,7 +56,7 @@ struct TrashKeeper: Keeper {
         state.isSecured = true
       case .removeLeftovers: if sweeps { try await directories.removeLeftovers() }
       case .expire: if sweeps { try await expire(at: now) }
-      case .giveWay: if now >= state.givesWayFrom ?? now { try await giveWay(pass) }
+      case .reclaimSpace: if now >= state.reclaimsFrom ?? now { try await reclaimSpace(pass) }
       case .warn:
         guard let disk = try await crowdedDisk(for: .volume)?.disk else { return }
         pass.report(warning(about: disk, on: pass.node))
@@ -72,9 +74,10 @@ struct TrashKeeper: Keeper {
     }
   }
 
-  private mutating func giveWay(_ pass: KeeperPass) async throws {
+  private mutating func reclaimSpace(_ pass: KeeperPass) async throws {
     // A copy for backups goes first, since it can be made again.
-    if try await crowdedDisk(for: .trash) != nil, try await PersistentCopies(directories).giveWay()
+    if try await crowdedDisk(for: .trash) != nil,
+      try await PersistentCopies(directories).reclaimSpace()
     {
       return
     }

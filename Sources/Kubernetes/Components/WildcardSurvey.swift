@@ -1,5 +1,6 @@
-// A pod tries an outside name in each search domain first. So a domain in which every name resolves
-// takes all outside names of the pods, although the machine itself resolves them rightly.
+// A pod looks for an outside name like example.org under each search domain first. If one of those
+// has a wildcard record, the pod gets the wildcard's address for every outside name. The machine
+// itself tries the plain name first, and so does not show the fault.
 
 import Basics
 import Membership
@@ -13,7 +14,7 @@ struct WildcardSurvey: Sendable {
     case unknown(String)
   }
 
-  /// The time until the next questions, and that after one without an answer.
+  /// The time between two surveys. The shorter one applies after a question without an answer.
   private static let interval = Duration.seconds(600)
   private static let retryInterval = Duration.seconds(30)
   /// The C library asks no more servers.
@@ -40,7 +41,7 @@ struct WildcardSurvey: Sendable {
       }
       return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
     }
-    new.due = now + (new.doubt(beside: []) == nil ? Self.interval : Self.retryInterval)
+    new.due = now + (new.unansweredNote(except: []) == nil ? Self.interval : Self.retryInterval)
     return new
   }
 
@@ -66,8 +67,9 @@ struct WildcardSurvey: Sendable {
     }.keys.sorted()
   }
 
-  /// Names a domain about which no server has answered; nil if there is none.
-  func doubt(beside wildcards: [String]) -> String? {
+  /// Returns a note that names a domain about which no server has answered; nil if there is none.
+  /// - Parameter wildcards: the domains that are known to have a wildcard, and need no note.
+  func unansweredNote(except wildcards: [String]) -> String? {
     for domain in findings.keys.sorted() where !wildcards.contains(domain) {
       guard case .unknown(let reason)? = findings[domain] else { continue }
       return "muster cannot find out whether every name in the search domain "

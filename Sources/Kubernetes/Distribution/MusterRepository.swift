@@ -11,7 +11,7 @@ package struct MusterRepository: Sendable {
   /// Takes the place of apt's own directories, so that the machine's lists stay as they are.
   private let folder: String
 
-  /// Fetches the index into an empty folder.
+  /// Fetches the index into an empty directory.
   package init(in folder: String) async throws {
     self.folder = folder
     guard try await LocalMachine.status(of: Self.sources) != nil else {

@@ -104,7 +104,7 @@ extension VolumeDirectories {
         while true {
           try await Task.sleep(for: Self.reserveLookInterval)
           guard try await space().isFull(for: .copyInUse) else { continue }
-          _ = try await PersistentCopies(self).giveWay()
+          _ = try await PersistentCopies(self).reclaimSpace()
           guard try await space().isFull(for: .volume) else { continue }
           throw Failure(
             "the disk of its volumes is nearly full, in bytes or in inodes. Make room there; to "

@@ -57,7 +57,7 @@ package struct VolumeDirectories: Sendable {
       }
     case .look where try !PathReader.exists(path):
       return try deletedDirectory(of: request.name) ?? ""
-    case .doubtCopy: PersistentCopies(self).doubt(request.name)
+    case .doubtCopy: PersistentCopies(self).requireFullComparison(of: request.name)
     case .find, .look: break
     }
     // A link to a disk that is not mounted leads to no data.

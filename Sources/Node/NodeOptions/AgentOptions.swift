@@ -36,7 +36,7 @@ package struct AgentOptions: Equatable, Sendable {
   package var podRange: String?
   package var serviceRange: String?
   package var clusterDomain: String?
-  /// A schedule like `every 6h, keep 12, to FOLDER`.
+  /// A schedule like `every 6h, keep 12, to DIRECTORY`.
   package var backup: String?
   package var acceptsMicroK8s: Bool?
   package var hasNoProxy: Bool?

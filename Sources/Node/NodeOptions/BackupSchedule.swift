@@ -1,4 +1,4 @@
-// The option `backup`: every 6h, keep 12, to FOLDER.
+// The option `backup`: every 6h, keep 12, to DIRECTORY.
 
 import Basics
 import Membership

@@ -1,5 +1,6 @@
-// The command line. Every command asks the local agent over its admin socket and makes no decisions
-// itself. Results go to standard output, everything else to standard error.
+// The command line. Most commands ask the local agent over its admin socket, and print its answer.
+// Some, like `init`, `restore` and `undo`, do much of their work themselves. Results go to standard
+// output, everything else to standard error.
 //
 // Every command sets its `commandName`; without it the parser derives all names by reflection at
 // each start.

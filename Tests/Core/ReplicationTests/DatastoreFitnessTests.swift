@@ -42,9 +42,9 @@ struct DatastoreFitnessTests {
     #expect(availability(bench).uncounted == ["n1"] && availability(bench).canLose == 0)
   }
 
-  /// Returns a watch after writes of so many seconds each, and the time then. Three jobs share each
-  /// write.
-  private func watch(after writes: [UInt64]) -> (SlowDiskDetector, Instant) {
+  /// Returns a detector after writes of so many seconds each, and the time then. Three jobs share
+  /// each write.
+  private func makeDetector(after writes: [UInt64]) -> (SlowDiskDetector, Instant) {
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 0, toSelf: [], positions: [])
     var detector = SlowDiskDetector()
@@ -68,14 +68,14 @@ struct DatastoreFitnessTests {
       ([3, 3, 3, 1], false),
     ] as [([UInt64], Bool)])
   func slowWrites(writes: [UInt64], isTooSlow: Bool) {
-    let (detector, now) = watch(after: writes)
+    let (detector, now) = makeDetector(after: writes)
     #expect(detector.isTooSlow(at: now) == isTooSlow)
     #expect(!detector.isTooSlow(at: now + .seconds(60)))
   }
 
   @Test("A snapshot may take longer than a write, but a disk can hang in it, too")
   func hangingSnapshot() {
-    var (detector, now) = watch(after: [])
+    var (detector, now) = makeDetector(after: [])
     let ack = AppendAck(
       term: 1, lastIndex: 0, lastTerm: 0, snapshotIndex: 9, toSelf: [], positions: [])
     let snapshot = Snapshot(index: 9, term: 1, configuration: Configuration())

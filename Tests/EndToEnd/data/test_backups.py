@@ -119,7 +119,7 @@ def full_target(cluster: Cluster, server: Machine) -> None:
     output = server.shell(f"muster set backup.to={small} 2>&1 || true; umount {small}")
     # Another leader lacks the folder, too.
     is_named = "no space left" in output or f"the cluster: {small} lacks" in output
-    assert "Mount the same shared directory" in output and is_named, f"a full folder that is not shared gave: {output}"
+    assert "Mount the same shared directory" in output and is_named, f"a full, unshared directory gave: {output}"
     print(f"holds: a folder that is full, or that a node lacks, fails the backup\n{output}")
     cluster.type(server, f"muster set backup.to={TARGET}")
 

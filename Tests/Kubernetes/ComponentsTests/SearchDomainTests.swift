@@ -42,7 +42,7 @@ struct SearchDomainTests {
     let known = ["home.example"]
     let silent = await survey([:])
     #expect(silent.wildcards(after: known) == known)
-    #expect(silent.doubt(beside: known)?.contains("search domain lan ") == true)
+    #expect(silent.unansweredNote(except: known)?.contains("search domain lan ") == true)
     #expect(await survey([:], file: "").wildcards(after: known) == known)
     #expect(await survey([:], file: "nameserver 10.0.0.53").wildcards(after: known) == [])
   }

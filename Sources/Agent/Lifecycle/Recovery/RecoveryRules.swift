@@ -4,8 +4,8 @@ import Membership
 import PlainText
 import Projections
 
-/// Whom a recovering node asks, and what the answers count for. `RecoveryPlan` then decides. It is
-/// in `Projections`, since the simulator runs it, too.
+/// Chooses the members that a recovering node asks, and interprets their answers. `RecoveryPlan`
+/// then decides. It is in `Projections`, since the simulator runs it, too.
 enum RecoveryRules {
   /// Any one worker shows that the cluster works elsewhere.
   private static let surveyedWorkers = 32

@@ -4,7 +4,8 @@ import Membership
 import Platform
 import Projections
 
-/// Reports each step of a rollout, until it and those that the leader adds to it stand still.
+/// Reports each step of a rollout, and of the rollouts that the leader begins after it, until they
+/// have ended or paused.
 struct RolloutReporter {
   /// How long a step takes before the command says what it waits for.
   private static let silentWait = Duration.seconds(30)

@@ -98,7 +98,7 @@ package struct OutageJudge: Sendable {
     unready: Set<NodeID>, from start: Instant, to now: Instant
   ) -> [NodeID] {
     let suffices = Self.absorb(answers, into: &signs, cluster, at: now)
-    // After a pause of this node, what it knows is old.
+    // After a pause of this node, its signs of life are outdated.
     guard now - start < Self.answerLimit * 2 else {
       streaks = [:]
       return []
@@ -119,7 +119,8 @@ package struct OutageJudge: Sendable {
     }
     let silent = suspects.filter { streaks[$0] != nil && !Self.mayBeAway($0, in: cluster) }
     guard !silent.isEmpty else { return [] }
-    // If most vanish together, the network is the likelier cause, and the rest has no room.
+    // If most machines vanish together, the network is the likelier cause. The remaining machines
+    // would also have no room for their pods.
     let running = cluster.nodes.count { Self.watches($0) && outages[$0.id] == nil }
     guard streaks.count == 1 || 2 * streaks.count <= running else { return [] }
     var down: [NodeID] = []

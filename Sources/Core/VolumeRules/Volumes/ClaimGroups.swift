@@ -1,8 +1,8 @@
 import KubernetesObjects
 
 extension [Pod] {
-  /// Puts those together whose claims share one of these pods, as a database's files and its log
-  /// do.
+  /// Groups items by their claims. Two claims are in one group if one of these pods mounts both,
+  /// like the claims for a database's files and for its log.
   package func groups<Item>(of items: [Item], by claim: (Item) -> String) -> [[Item]] {
     var claimsOfPods = map(\.claims)
     var users: [String: [Int]] = [:]

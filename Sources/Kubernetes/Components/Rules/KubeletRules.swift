@@ -177,7 +177,7 @@ final class KubeletRules: ComponentRules {
     guard let plan = supervisor.states[.kubelet]?.plan, plan.flags["resolv-conf"] == nil,
       !plan.files.contains(.resolver)
     else { return nil }
-    return survey.doubt(beside: plan.machine.wildcards)
+    return survey.unansweredNote(except: plan.machine.wildcards)
   }
 
   // MARK: Rollouts

@@ -16,7 +16,7 @@ package struct LocalBackups: Sendable {
   private var key: String { directory.localBackups + "/key" }
 
   /// Deletes the oldest files while the disk is short of room. The newest one stays.
-  package func giveWay() async throws {
+  package func reclaimSpace() async throws {
     _ = try await makeRoom(for: 0)
   }
 

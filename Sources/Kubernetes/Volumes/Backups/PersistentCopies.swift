@@ -4,7 +4,7 @@ import NodeFiles
 import Platform
 
 /// The local copies from which volumes are saved. Each stays from one round to the next, so that a
-/// round costs only what has changed. They are only a cache, and give way when the disk fills.
+/// round costs only what has changed. They are only a cache, and are deleted when the disk fills.
 package struct PersistentCopies: Sendable {
   /// What this process knows about a copy after its last pass.
   private struct Seal {
@@ -141,7 +141,7 @@ package struct PersistentCopies: Sendable {
   }
 
   /// Has the next pass compare all of a copy.
-  func doubt(_ volume: String) {
+  func requireFullComparison(of volume: String) {
     Self.seals.withLock { $0[holder(of: volume)]?.isDoubted = true }
   }
 
@@ -175,7 +175,7 @@ package struct PersistentCopies: Sendable {
     try await directories.remove(holder(of: volume))
   }
 
-  /// Returns the bytes or the inodes that would give way.
+  /// Returns the bytes or the inodes that `reclaimSpace` would free.
   func spareSize(inInodes: Bool = false) async throws -> Int64 {
     let holders = try await holders().filter { !Self.used.value.contains($0) }
     guard !holders.isEmpty else { return 0 }
@@ -201,7 +201,7 @@ package struct PersistentCopies: Sendable {
 
   /// Deletes all unused copies.
   /// - Returns: whether others are in use. Their jobs delete them if the disk goes on filling.
-  package func giveWay() async throws -> Bool {
+  package func reclaimSpace() async throws -> Bool {
     for volume in try await LocalMachine.names(in: root) where take([volume]) {
       defer { release([volume]) }
       try await remove(volume)

@@ -9,7 +9,7 @@ import Testing
 @testable import NodeOptions
 @testable import NodeServices
 
-@Suite("The watch of the machine's address")
+@Suite("The keeper of the node's address")
 struct NodeAddressKeeperTests {
   private let hosts = Shared<[String]>([])
   private let moves = Shared<[String]>([])
@@ -19,7 +19,7 @@ struct NodeAddressKeeperTests {
       .map { MachineAddress(host: $0, interface: "eth0") }
   }
 
-  private func watch(_ settings: AgentSettings, isClusterIPv6: Bool? = nil) -> KeeperBench {
+  private func makeBench(_ settings: AgentSettings, isClusterIPv6: Bool? = nil) -> KeeperBench {
     var settings = settings
     settings.isAddressChosen = false
     let keeper = NodeAddressKeeper(
@@ -47,7 +47,7 @@ struct NodeAddressKeeperTests {
   @Test("The agent moves only once the machine has had the same other address twice")
   func steady() async throws {
     try await withDataDirectory { settings in
-      let bench = watch(settings)
+      let bench = makeBench(settings)
       for host in ["10.0.0.2", "10.0.0.1", "10.0.0.3"] { await show(host, to: bench) }
       #expect(moves.value == [])
       await show("10.0.0.3", to: bench)
@@ -60,7 +60,7 @@ struct NodeAddressKeeperTests {
   @Test("Without a successor, the node says that it waits, and its next start waits too")
   func lost() async throws {
     try await withDataDirectory { settings in
-      let bench = watch(settings)
+      let bench = makeBench(settings)
       await show("10.0.0.1", "10.0.0.7", "fd00::1", to: bench)
       for _ in 1...3 { await show("10.0.0.7", "fd00::1", to: bench) }
       #expect(bench.alerts == ["n1 waits for its address 10.0.0.1, which its machine has lost"])
@@ -76,11 +76,11 @@ struct NodeAddressKeeperTests {
     try await withDataDirectory { settings in
       var moved = settings
       moved.address = try Basics.Host(parsing: "fd00::1")
-      let bench = watch(moved, isClusterIPv6: false)
+      let bench = makeBench(moved, isClusterIPv6: false)
       for _ in 1...2 { await show("10.0.0.1", "fd00::1", to: bench) }
       let atStart = try addressAtStart(moved)
       #expect(atStart == "10.0.0.1")
-      let next = watch(settings, isClusterIPv6: false)
+      let next = makeBench(settings, isClusterIPv6: false)
       for _ in 1...3 { await show("10.0.0.1", "fd00::1", to: next) }
       #expect(moves.value == ["10.0.0.1"])
     }
@@ -89,7 +89,7 @@ struct NodeAddressKeeperTests {
   @Test("A history that cannot be written is reported, and does not keep the node from moving")
   func unwritable() async throws {
     try await withDataDirectory { settings in
-      let bench = watch(settings)
+      let bench = makeBench(settings)
       await show("10.0.0.1", to: bench)
       let path = settings.dataDirectory.path + "/addresses.json"
       try FileManager.default.removeItem(atPath: path)

@@ -20,7 +20,7 @@ struct PersistentCopyTests {
       await #expect(throws: PausedCopy.Obstacle.self) {
         try await copies.using(["pvc-1"]) {
           // The trash waits for a copy that is in use.
-          guard try await copies.giveWay() else { return }
+          guard try await copies.reclaimSpace() else { return }
           // The kubelet evicts at 5 % of the inodes, and the trash gives way at 7 % of the bytes.
           if lacksInodes { node.system.freeInodes.replace(by: 70_000) }
           node.system.isCrowded.replace(by: !lacksInodes)
