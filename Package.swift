@@ -3,7 +3,7 @@
 // only targets that stand before it, and imports only what it lists here: TidyTests check both.
 import PackageDescription
 
-// tools/common sets these variables. Without them, the warnings of a newer compiler stop no build,
+// tools/lib/common sets these variables. Without them, a newer compiler's warnings stop no build,
 // and `swift test` starts no agent.
 let hasWarningsAsErrors = Context.environment["BUILD_WARNINGS_AS_ERRORS"] == "yes"
 let hasIntegrationTests = Context.environment["BUILD_INTEGRATION_TESTS"] == "yes"

@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@v5
       # The clone belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$PWD"
-      - run: tools/release-steps/build "$TAG" /tmp/packages
+      - run: tools/release/build "$TAG" /tmp/packages
         env:
           TAG: ${{ inputs.tag }}
       - uses: actions/upload-artifact@v6
@@ -55,4 +55,4 @@ jobs:
         with:
           name: ${{ matrix.builder }}
           path: packages
-      - run: tools/release-steps/try --on-this-machine packages
+      - run: tools/release/try --on-this-machine packages

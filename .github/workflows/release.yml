@@ -38,10 +38,10 @@ jobs:
           pattern: ubuntu-*
           path: packages
           merge-multiple: true
-      - run: tools/release-steps/sign packages
+      - run: tools/release/sign packages
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
-      - run: tools/release-steps/publish "$GITHUB_REF_NAME" packages
+      - run: tools/release/publish "$GITHUB_REF_NAME" packages
         env:
           GH_TOKEN: ${{ github.token }}
 
@@ -59,10 +59,10 @@ jobs:
       - uses: actions/checkout@v5
       - id: pages
         uses: actions/configure-pages@v5
-      - run: tools/release-steps/gather releases
+      - run: tools/release/gather releases
         env:
           GH_TOKEN: ${{ github.token }}
-      - run: tools/release-steps/repository "$ADDRESS" releases repository
+      - run: tools/release/repository "$ADDRESS" releases repository
         env:
           ADDRESS: ${{ steps.pages.outputs.base_url }}
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}

@@ -31,6 +31,6 @@ jobs:
       # muster may stay with a minor release on purpose, so a newer one is only a warning.
       - run: |
           code=0
-          tools/check-pins --table pins.json || code=$?
+          tools/release/check-pins --table pins.json || code=$?
           if [ "$code" != 4 ]; then exit "$code"; fi
           echo "::warning::A pinned program has a newer minor release. This job's log names it."

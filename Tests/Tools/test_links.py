@@ -1,4 +1,4 @@
-"""tools/check-links accepts sound links, and finds each planted fault."""
+"""tools/docs/check-links accepts sound links, and finds each planted fault."""
 
 import subprocess
 import sys
@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-PROGRAM = Path(__file__).resolve().parents[2] / "tools/check-links"
+PROGRAM = Path(__file__).resolve().parents[2] / "tools/docs/check-links"
 PAGE = "Sources/Manual/Page.md"
 SOUND = {
     "README.md": '[a](Sources/Manual/Page.md#a-nodes-log-is-full-what-now "title") [b](tools) [c](https://a.example)\n',
@@ -25,7 +25,7 @@ FAULTS = [
     ("README.md", "[a]()", "is empty"),
     ("README.md", "[a](..)", "leaves the repository"),
     ("README.md", f"[a]({PAGE}#gone)", "no such heading"),
-    ("tools/hooks/README.md", "[`a`](gone.md)", "no such file"),
+    ("tools/packaging/examples/hooks/README.md", "[`a`](gone.md)", "no such file"),
     (PAGE, "[a](#comment)", "Page.md:10: #comment: no such heading"),
     (PAGE, "[a](#twice-2)", "no such heading"),
     (PAGE, "[a](#Twice)", "lower case"),

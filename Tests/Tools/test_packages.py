@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "tools/test-files")]
+sys.path += [str(ROOT / "tools/testing")]
 
 import parts  # noqa: E402
 from changes import touches  # noqa: E402

@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 TOOLS = Path(__file__).resolve().parents[2] / "tools"
-sys.path += [str(TOOLS / "test-files")]
+sys.path += [str(TOOLS / "testing")]
 
 import parts  # noqa: E402
 from changes import Passes, changed_files, touches  # noqa: E402

@@ -1,4 +1,4 @@
-"""tools/check-pins tells a missing file from a newer release, and records the digests that a release needs."""
+"""check-pins tells a missing file from a newer release, and records the digests that a release needs."""
 
 import hashlib
 import http.server
@@ -12,7 +12,7 @@ import threading
 import unittest
 from pathlib import Path
 
-PROGRAM = Path(__file__).resolve().parents[2] / "tools/check-pins"
+PROGRAM = Path(__file__).resolve().parents[2] / "tools/release/check-pins"
 CONTENT = "a program"
 SUM = hashlib.sha256(CONTENT.encode()).hexdigest()
 INDEX = json.dumps({"manifests": [{"platform": {"os": "linux", "architecture": name}} for name in ("amd64", "arm64")]})
@@ -105,7 +105,7 @@ class PinTests(unittest.TestCase):
         self.assertEqual(self.check(program("k8s", "1.36.3"), pins=recorded(patch="1.36.3")).returncode, 3)
 
     def test_only_digests_of_files_that_were_read_are_written(self):
-        target = Path(shutil.copy(PROGRAM.parents[1] / "Sources/Core/Projections/Pin+Digests.swift", self.folder))
+        target = Path(shutil.copy(PROGRAM.parents[2] / "Sources/Core/Projections/Pin+Digests.swift", self.folder))
         before = target.read_text()
         for files in {"/runc/v1.4.4": "another program"}, {"/k8s/v1.36.4": None}, dict.fromkeys(traefik("3.7.20")):
             self.assertIn("nothing was written", self.check(files, "--write", target).stderr)
@@ -127,7 +127,7 @@ class PinTests(unittest.TestCase):
         script("deb/DEBIAN/control", "Package: muster\nVersion: 1\nArchitecture: all\nMaintainer: a\nDescription: a\n")
         steps = f"""chmod 755 deb/DEBIAN; dpkg-deb --build deb muster_1_amd64.deb
             sha256sum *.deb | tee SHA256SUMS-amd64 >SHA256SUMS-arm64
-            {PROGRAM.parent}/release-steps/publish 1 ."""
+            {PROGRAM.parent}/publish 1 ."""
         environment = {"PATH": f"{self.folder}/bin:{os.environ['PATH']}"}
         for pins, is_published in ([*recorded()[:2], PINS[2]], False), ([PINS[0]], False), (recorded(), True):
             script("deb/usr/bin/muster", f"#!/bin/sh\necho '{json.dumps({'pins': pins})}'\n")

@@ -7,7 +7,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-PROGRESS = Path(__file__).resolve().parents[2] / "tools/progress"
+PROGRESS = Path(__file__).resolve().parents[2] / "tools/lib/progress"
 NOISE = 'for n in $(seq 500); do echo "[$n/500] Compiling"; echo "remark: Incremental compilation"; done'
 ERROR = "A.swift:1:2: error: cannot find x\n1 | let y = x"
 

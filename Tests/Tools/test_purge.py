@@ -6,7 +6,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-SCRIPT = Path(__file__).resolve().parents[2] / "tools/package-files/postrm"
+SCRIPT = Path(__file__).resolve().parents[2] / "tools/packaging/postrm"
 KEYS = {
     "backup.key": "a passphrase of the owner\n",
     "backup-keys/n2.1.key": "that of a former server",

@@ -4,7 +4,7 @@ import subprocess
 import unittest
 from pathlib import Path
 
-BUILD = Path(__file__).resolve().parents[2] / "tools/release-steps/build"
+BUILD = Path(__file__).resolve().parents[2] / "tools/release/build"
 
 
 class TagTests(unittest.TestCase):

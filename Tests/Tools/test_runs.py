@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "tools/test-files"), str(ROOT / "tools/lab")]
+sys.path += [str(ROOT / "tools/testing"), str(ROOT / "tools/lab")]
 
 import lanes  # noqa: E402
 import parts  # noqa: E402

@@ -1,4 +1,4 @@
-// The C++ headers that most files of BoringSSL include. tools/common precompiles them.
+// The C++ headers that most files of BoringSSL include. tools/lib/common precompiles them.
 #include <algorithm>
 #include <array>
 #include <atomic>

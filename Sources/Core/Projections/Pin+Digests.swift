@@ -1,4 +1,4 @@
-// `tools/check-pins --write` writes the two values in this file. Do not edit them.
+// `tools/release/check-pins --write` writes the two values in this file. Do not edit them.
 
 extension Pin {
   /// The patch of Kubernetes that the digests are of; nil without digests.

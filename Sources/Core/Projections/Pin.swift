@@ -2,7 +2,7 @@ package import Membership
 import PlainText
 
 /// A program or an image whose version muster chooses. The setting `version.NAME` overrides that
-/// choice, and `tools/check-pins` compares this table with what is published.
+/// choice, and `tools/release/check-pins` compares this table with what is published.
 package enum Pin: String, CaseIterable, Sendable {
   case kubernetes, containerd, runc
   case plugins = "cni-plugins"

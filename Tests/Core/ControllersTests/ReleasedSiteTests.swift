@@ -11,7 +11,7 @@ import Testing
 
 @testable import IngressRules
 
-/// `tools/record-release` has a release order a certificate, and records the objects as site.json.
+/// `record-release` has a release order a certificate, and records the objects as site.json.
 @Suite("The site of an earlier release") struct ReleasedSiteTests {
   private struct RecordedList: Decodable { var items: [JSONValue] }
 

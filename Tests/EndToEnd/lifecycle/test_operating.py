@@ -112,12 +112,13 @@ def test_routine_tasks(cluster: Cluster) -> None:
 
 @pytest.mark.shape(SINGLE)
 def test_pins(cluster: Cluster) -> None:
-    """tools/check-pins finds what a mirror lacks, and settings choose other versions."""
+    """tools/release/check-pins finds what a mirror lacks, and settings choose other versions."""
     server, desk = cluster.machines[0], Machine("desk")
     table = LAB / "shared/pins.json"
     write(table, server.shell("muster version --pins -o json"))
     add_image(next(pin["image"] for pin in json.loads(table.read_text())["pins"] if pin["name"] == "traefik"), [table])
-    check = f"python3 {ROOT}/tools/check-pins --table {table} --from {mirror.ADDRESS} --registry http://{DESK}:5000"
+    program = ROOT / "tools/release/check-pins"
+    check = f"python3 {program} --table {table} --from {mirror.ADDRESS} --registry http://{DESK}:5000"
     expect("whole pins pass, and newer patches are named", desk, f"{check} runc coredns", "runc", "newer", code=3)
     expect("an image for one processor fails", desk, f"{check} traefik", "lacks arm64", code=1)
     refused("a name is checked", server, "muster set version.rnuc=1.4.9", "version --pins")

@@ -41,7 +41,7 @@ def add_user_with_sudo(machine: Machine, architecture: str) -> None:
     """The lab's Debian lacks sudo, so this fetches its package once."""
     folder = LAB / "sudo"
     if not any(folder.glob("*.deb")):
-        download = 'source tools/common; download_from_suite bookworm "$0" "$1" sudo'
+        download = 'source tools/lib/common; download_from_suite bookworm "$0" "$1" sudo'
         run_in_repository("bash", "-c", download, architecture, folder)
     shutil.copy(next(folder.glob("*.deb")), machine.path("/root/sudo.deb"))
     machine.shell("dpkg --install --force-unsafe-io /root/sudo.deb; useradd --create-home user")
@@ -63,7 +63,7 @@ def test_release_trial(package: Path) -> None:
     machine.shell(": >/etc/apt/sources.list")  # The lab reaches no archive of Debian.
     name, sums = f"muster_lab_{architecture}.deb", f"SHA256SUMS-{architecture}"
     shutil.copy(package, machine.path(f"{HOME}/{name}"))
-    script = Path(shutil.copy(ROOT / "tools/release-steps/try", machine.path(HOME)))
+    script = Path(shutil.copy(ROOT / "tools/release/try", machine.path(HOME)))
     script.write_text(script.read_text().replace("&& muster init\n", f"&& {LAB_INIT}\n"))
     machine.shell(f"chown --recursive user: {HOME}")
     trial = f"./try --on-this-machine . --stand-ins {' '.join(stand_ins())} 2>&1"

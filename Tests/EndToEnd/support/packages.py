@@ -8,7 +8,7 @@ from pathlib import Path
 from machines import ROOT, LabError
 
 DEBUG_PROGRAM = ROOT / ".build/debug/muster"
-SOURCES = ["Sources/Manual", "tools/hooks", "tools/monitoring", "tools/package", "tools/package-files"]
+SOURCES = ["Sources/Manual", "tools/package", "tools/packaging"]
 
 
 def run_in_repository(*command: str | Path) -> str:
@@ -66,4 +66,4 @@ def last_release_package() -> Path:
     """Builds the newest recorded release from git, unless an earlier run has built it."""
     releases = [folder.name for folder in (ROOT / "Fixtures/releases").iterdir() if folder.is_dir()]
     last = max(releases, key=lambda version: [int(number) for number in version.split(".")])
-    return ROOT / run_in_repository("tools/build-release", last, "--package").strip()
+    return ROOT / run_in_repository("tools/testing/build-release", last, "--package").strip()

@@ -25,7 +25,7 @@ def new_key() -> str:
 
 def step(key: str, name: str, *arguments: str | Path) -> None:
     """Runs a script of the workflow."""
-    command = [ROOT / "tools/release-steps" / name, *arguments]
+    command = [ROOT / "tools/release" / name, *arguments]
     result = subprocess.run(command, env=os.environ | {"SIGNING_KEY": key}, capture_output=True, text=True)
     if result.returncode:
         raise LabError(f"{name} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
@@ -74,7 +74,7 @@ def publish_in_lab(package: Path, releases: Path) -> str:
 
 def first_page_line(address: str) -> str:
     """Returns the line that installs muster, from the first page of the site at that address."""
-    with_address = runpy.run_path(str(ROOT / "tools/site-files/hooks.py"))["with_address"]
+    with_address = runpy.run_path(str(ROOT / "tools/docs/hooks.py"))["with_address"]
     page: str = with_address((ROOT / "Sources/Manual/README.md").read_text(), address)
     (line,) = (line for line in page.splitlines() if "install.sh" in line)
     return line

@@ -13,7 +13,7 @@ extension Program {
       private static let tools = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent().appendingPathComponent(
-          "tools/hooks")
+          "tools/packaging/examples/hooks")
 
       init() throws {
         directory = URL(fileURLWithPath: "/tmp/muster-examples-\(UUID().uuidString)")

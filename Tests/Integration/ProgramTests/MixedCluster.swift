@@ -14,7 +14,7 @@ final class MixedCluster {
     }
   }
 
-  /// The directory with the program that `tools/build-release` builds.
+  /// The directory with the program that `tools/testing/build-release` builds.
   static let releasedPath = ProcessInfo.processInfo.environment["RELEASED_PROGRAMS"]
 
   let sandbox: Sandbox

@@ -11,7 +11,7 @@ extension Program {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
-    private static let directory = root.appending(path: "tools/monitoring")
+    private static let directory = root.appending(path: "tools/packaging/examples/monitoring")
 
     /// Prometheus' program to check rules: the one in PROMTOOL, in PATH, or from tools/test.
     static let promtool: String? = {

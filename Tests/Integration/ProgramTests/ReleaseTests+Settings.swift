@@ -1,4 +1,4 @@
-// What `tools/record-release` sets up in a release's Kubernetes, and how the program must find it.
+// What `record-release` sets up in a release's Kubernetes, and how the program must find it.
 
 import Foundation
 import Testing

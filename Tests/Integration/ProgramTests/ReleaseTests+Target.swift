@@ -9,7 +9,7 @@ extension Program.ReleaseTests {
   private static let apiServer =
     (ProcessInfo.processInfo.environment["KUBERNETES_BINARIES"]
       ?? root.path + "/.build/lab/kubernetes/bin") + "/kube-apiserver"
-  /// Where `tools/record-release` ran the cluster. A volume comes back only at its old path.
+  /// Where `record-release` ran the cluster. A volume comes back only at its old path.
   private static let recordedDirectory = URL(filePath: "/tmp/muster-recorded")
 
   @Test(

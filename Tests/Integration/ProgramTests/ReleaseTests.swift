@@ -11,12 +11,12 @@ extension Program {
       .deletingLastPathComponent()
       .deletingLastPathComponent().deletingLastPathComponent()
     static let fixtures = root.appending(path: "Fixtures/releases")
-    /// The releases that `tools/record-release` recorded.
+    /// The releases that `tools/release/record-release` recorded.
     static let releases = (1...7).map { "0.\($0).0" }
     /// The releases that have a datastore, arbiters and backups.
     static let releasesWithDatastore = releases.filter { $0 != "0.1.0" }
 
-    /// The addresses that `tools/record-release` gives to the nodes.
+    /// The addresses that `tools/release/record-release` gives to the nodes.
     private static let addresses = [
       "n1": "127.60.0.1", "n2": "127.60.0.2", "n3": "127.60.0.3", "n4": "127.60.0.4",
       "n5": "127.60.0.5", "w1": "127.60.0.6",
@@ -152,7 +152,7 @@ extension Program {
       }
     }
 
-    /// Checks what `tools/record-release` did to the cluster.
+    /// Checks what `tools/release/record-release` did to the cluster.
     private func checkState(_ node: Node, _ nodes: [String: Node]) async throws {
       let status = try await node.status()
       #expect(status.masters.count == 3 && status.nodes.count == Self.addresses.count)

@@ -205,7 +205,7 @@ def servers(folder):
     commands = [([os.environ["ETCD"], *(f"--{name}={value}" for name, value in options.items())], {})]
     for host in hosts:
         variables = {"HOST": host, "HOSTS": " ".join(hosts), "PORT": str(PORT), "DIR": f"{folder}/{host}"}
-        commands.append(([ROOT / "tools/datastore-server"], variables | {"NOTIFY": "10m"}))
+        commands.append(([ROOT / "tools/testing/datastore-server"], variables | {"NOTIFY": "10m"}))
     with open(f"{folder}/log", "a+") as log:
         processes = [subprocess.Popen(words, env=clean | more, stdout=log, stderr=log) for words, more in commands]
         try:

@@ -14,7 +14,7 @@ import subprocess
 import api
 from waiting import Failure, wait_until
 
-PAGE = pathlib.Path(__file__).parents[2] / "Sources/Manual/Tasks/OtherDistributions.md"
+PAGE = pathlib.Path(__file__).parents[3] / "Sources/Manual/Tasks/OtherDistributions.md"
 TITLE = "## Start three API servers"
 
 
