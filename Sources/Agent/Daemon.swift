@@ -1,18 +1,10 @@
-import AgentAPI
-import AgentServer
-import Certificates
 import Glibc
-import Hooks
 import Lifecycle
 import Logging
-import NodeChanges
-import NodeCommands
-import NodeFiles
-package import NodeOptions
-import NodeRuntime
-import NodeServices
+package import NodeKit
 import Platform
 import Synchronization
+import Transport
 import UnixSignals
 
 /// The agent: a process that runs one node, whose role and cluster can change without a restart.

@@ -1,12 +1,10 @@
 // Warns of unused `--peer NAME=ADDRESS` options. This node may not know the named node yet, so no
 // name is refused; but an unknown name is most likely a typing error.
 
+import Basics
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
-import NodeRuntime
-import PlainText
+import NodeKit
 
 extension RunningNode {
   /// Warns of each `--peer` option without a matching control-plane node.

@@ -1,20 +1,13 @@
-import AgentServer
 import Basics
-import Components
-import EventHistory
 import EventLog
-import Hooks
+import FeatureKit
+import Kubernetes
+import Lifecycle
 import Logging
 import Membership
-import NodeChanges
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
-import NodeServices
 import Platform
-import WorkerProxy
+import Replay
 
 /// Starts and stops the role that node.json names, with its services. Changes call it for their
 /// `RoleStep`s.

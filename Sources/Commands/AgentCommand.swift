@@ -1,6 +1,6 @@
 import Agent
 import ArgumentParser
-import NodeOptions
+import NodeKit
 
 struct AgentCommand: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(

@@ -3,7 +3,7 @@
 
 import ArgumentParser
 import Membership
-import NodeOptions
+import NodeKit
 
 /// A command that takes options of the agent.
 protocol TakesAgentOptions {

@@ -1,9 +1,7 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 
 struct AgentOptionsCommand: AsyncParsableCommand {

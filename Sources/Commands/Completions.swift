@@ -1,8 +1,7 @@
 // What TAB completes from the running agent. Without an answer in time, it completes nothing.
 
-import AgentAPI
 import ArgumentParser
-import NodeFiles
+import NodeKit
 import Platform
 
 extension CompletionKind {

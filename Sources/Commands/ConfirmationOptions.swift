@@ -2,12 +2,11 @@
 // person has ten seconds to notice that this is the wrong machine. If data or pods would be lost,
 // the command needs --yes.
 
-import AgentAPI
 import ArgumentParser
 import Basics
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 

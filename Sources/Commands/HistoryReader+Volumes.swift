@@ -1,6 +1,5 @@
-import AgentAPI
-import Reports
-import StorageFeature
+import NodeKit
+import VolumesFeature
 
 extension HistoryReader {
   /// Returns the claims whose data is on a node; none if no agent runs.

@@ -1,10 +1,8 @@
 // Options that many commands share.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 
 /// Selects one of this machine's agents.

@@ -5,10 +5,9 @@
 // Every command sets its `commandName`; without it the parser derives all names by reflection at
 // each start.
 
-import AgentAPI
 import ArgumentParser
-import NodeOptions
-import PlainText
+import Basics
+import NodeKit
 import PodNetwork
 
 @main

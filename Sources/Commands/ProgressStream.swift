@@ -1,8 +1,8 @@
 // Follows a change that the agent makes to this node: its progress, its output, and how it ended.
 
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 import Platform
 
 enum ProgressStream {

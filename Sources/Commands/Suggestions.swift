@@ -1,7 +1,7 @@
 // What to say about a command or a setting that does not exist.
 
+import Basics
 import Membership
-import PlainText
 import Platform
 
 enum Suggestions {

@@ -1,16 +1,13 @@
 // Standard output, standard error, and how a command ends.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Glibc
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 enum Terminal {
   /// Ignores SIGPIPE: a reader that goes away is noticed at the next write.

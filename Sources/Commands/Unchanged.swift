@@ -1,6 +1,6 @@
 // A command that asks for a state succeeds if the state holds, and says so in one line.
 
-import AgentAPI
+import NodeKit
 
 extension Terminal {
   /// Says that a command has changed nothing. Scripts look for the first word.

@@ -1,8 +1,7 @@
 import ArgumentParser
-import Distribution
-import NodeOptions
+import Kubernetes
+import NodeKit
 import Projections
-import Reports
 
 struct VersionCommand: ParsableCommand {
   static let configuration = CommandConfiguration(

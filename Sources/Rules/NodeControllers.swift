@@ -1,5 +1,3 @@
-package import ControllerKit
-
 /// The controllers of rights, Nodes, and the pods, webhooks and sites that fail.
 package let nodeControllers: [any Controller] = [
   AccessController(),

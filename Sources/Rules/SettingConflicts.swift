@@ -1,4 +1,3 @@
-import IngressRules
 package import Membership
 import Projections
 

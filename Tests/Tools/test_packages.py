@@ -30,12 +30,11 @@ class PackageTests(unittest.TestCase):
         self.assertTrue(PACKAGES)
         listed = {part.name for part in parts.parse(parts.TABLE.read_text())}
         for package in (str(folder.relative_to(ROOT)) for folder in PACKAGES):
-            part = "simulation" if package == "tools/optimised-tests" else package
-            self.assertIn(part, listed)
-            self.assertTrue(touches(f"{package}/Package.swift", part), package)
+            self.assertIn(package, listed)
+            self.assertTrue(touches(f"{package}/Package.swift", package), package)
 
     def test_each_imported_module_of_muster_is_linked(self):
-        of_muster = {folder.name for folder in ROOT.glob("Sources/*/*/")}
+        of_muster = set(re.findall(r'"([\w-]+)",\s*(?:path: )?"Sources/', (ROOT / "Package.swift").read_text()))
         self.assertIn("Raft", of_muster)
         for package in PACKAGES:
             missing = of_muster - {folder.name for folder in package.glob("Sources/*")}

@@ -98,8 +98,8 @@ class ChangeTests(unittest.TestCase):
             self.assertEqual([part for part in TABLE if not touches(path, part.name)], [])
 
     def test_the_agent_touches_the_lab_but_not_the_simulation(self):
-        self.assertTrue(touches("Sources/Agent/Agent/Daemon.swift", UNDO))
-        self.assertFalse(touches("Sources/Agent/Agent/Daemon.swift", "simulation"))
+        self.assertTrue(touches("Sources/Agent/Daemon.swift", UNDO))
+        self.assertFalse(touches("Sources/Agent/Daemon.swift", "simulation"))
 
     def test_a_file_of_end_to_end_tests_touches_only_its_own(self):
         self.assertEqual([touches(UNDO.partition("::")[0], part) for part in (UNDO, PAST)], [True, False])

@@ -105,7 +105,8 @@ class PinTests(unittest.TestCase):
         self.assertEqual(self.check(program("k8s", "1.36.3"), pins=recorded(patch="1.36.3")).returncode, 3)
 
     def test_only_digests_of_files_that_were_read_are_written(self):
-        target = Path(shutil.copy(PROGRAM.parents[2] / "Sources/Core/Projections/Pin+Digests.swift", self.folder))
+        digests = PROGRAM.parents[2] / "Sources/Features/Software/Views/Pin+Digests.swift"
+        target = Path(shutil.copy(digests, self.folder))
         before = target.read_text()
         for files in {"/runc/v1.4.4": "another program"}, {"/k8s/v1.36.4": None}, dict.fromkeys(traefik("3.7.20")):
             self.assertIn("nothing was written", self.check(files, "--write", target).stderr)

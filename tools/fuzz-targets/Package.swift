@@ -13,10 +13,8 @@ let settings: [SwiftSetting] = [
 
 /// The lowest first. Each may use all before it, so this list repeats none of muster's dependencies.
 let modules = [
-  "Raft", "PlainText", "Basics", "Membership", "Projections", "Schema", "Datastore", "Replication",
-  "Zlib", "YAML", "Platform", "ObjectArchive", "AgentAPI", "Distribution",
-  "DatastoreCopy",
-  "Backup",
+  "Raft", "Basics", "Membership", "Projections", "Datastore", "Replication", "Platform", "NodeKit",
+  "Kubernetes", "UndoFeature", "muster",
 ]
 
 var targets: [Target] = [
@@ -30,7 +28,7 @@ var usable: [Target.Dependency] = [
   .product(name: "SwiftProtobuf", package: "swift-protobuf"),
 ]
 for name in modules {
-  let exclude = name == "Schema" ? ["Protos"] : []
+  let exclude = name == "Replication" ? ["Schema/Protos"] : []
   targets.append(
     .target(name: name, dependencies: usable, exclude: exclude, swiftSettings: settings))
   usable.append(.target(name: name))

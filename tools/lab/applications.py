@@ -52,7 +52,7 @@ def loader() -> Path:
 
 def pinned_versions(case: str) -> list[str]:
     """Returns the versions of a case of muster's `Pin`."""
-    (found,) = re.findall(rf"case \.{case}: (\[.*\])", (ROOT / "Sources/Core/Projections/Pin.swift").read_text())
+    (found,) = re.findall(rf"case \.{case}: (\[.*\])", (ROOT / "Sources/Features/Software/Views/Pin.swift").read_text())
     versions: list[str] = json.loads(found)
     return versions
 

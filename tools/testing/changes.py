@@ -22,7 +22,7 @@ PLAYED_PAGES = (
 # A file that no rule fits touches every part.
 RULES = [
     (r"(?!Fixtures/).*\.md$", f"Program/ManualTests|unit|package|{PLAYED_PAGES}"),
-    (r"\.ci/|\.github/|Tests/Tools/|Tests/Programs/TidyTests/", NO_PART),
+    (r"\.ci/|\.github/|Tests/Tools/", NO_PART),
     (r"tools/benchmarks/bench-load/", r"tools/benchmarks/bench-load"),
     (r"tools/fuzz", r"tools/fuzz-targets"),
     (r"tools/docs/hooks", r".*::test_install"),
@@ -35,17 +35,16 @@ RULES = [
     (r"tools/package|tools/packaging/(?!examples/)", f"{ALL_END_TO_END}|package|tools/packaging/stand-in"),
     (r"tools/testing/build-release", r".*::test_(package|site)_upgrade|upgrades/.*"),
     (r"tools/(lib/)?demo", r"demo.*"),
-    (r"tools/optimised-tests/", r"simulation"),
     (r"Tests/Integration/ExternalProgramTests/", r"external-programs"),
     (r"Tests/Integration/", PROGRAM_SUITES),
-    (r"Tests/Network/EtcdComparison/", r"etcd"),
-    (r"Tests/(Network/EtcdTestClient|Platform/TestProcess|Storage/CrashTests/Shim)/", f"{UNIT}|{PROGRAM_SUITES}"),
-    (r"Tests/Core/MembershipTests/|Tests/Simulation/", f"{UNIT}|simulation"),
-    (r"Tests/Operations/FuzzTests/", f"{UNIT}|tools/fuzz-targets"),
+    (r"Tests/Datastore/EtcdComparison/", r"etcd"),
+    (r"Tests/(Support/EtcdTestClient|Support/TestProcess|Core/CrashTests/Shim)/", f"{UNIT}|{PROGRAM_SUITES}"),
+    (r"Tests/Core/(Membership|Raft)Tests/|Tests/Simulation/", f"{UNIT}|simulation"),
+    (r"Tests/Commands/FuzzTests/", f"{UNIT}|tools/fuzz-targets"),
     (r"Tests/", UNIT),
     (r"Fixtures/releases/", f"unit|{PROGRAM_SUITES}|.*::test_(package|site)_upgrade"),
-    (r"Fixtures/|Sources/Simulation/|Sources/Programs/muster-sim/", NO_END_TO_END),
-    (r"Sources/(?!Core/)", r"(?!simulation).*"),
+    (r"Fixtures/|Sources/Simulation/", NO_END_TO_END),
+    (r"Sources/(?!Core/|Base/Basics/|Datastore/Store/|Rules/|Features/\w+/(State|Views|Rules)/)", r"(?!simulation).*"),
 ]
 # These variables choose other programs or more cases, so a pass holds only for their values.
 VARIABLES = re.compile(

@@ -1,19 +1,12 @@
-import AgentAPI
-import Basics
-import Certificates
-import EventHistory
+package import Basics
 import Lifecycle
 import Logging
 import Membership
-package import MicroK8s
 package import NIOCore
-import NodeFiles
-import NodeOptions
-package import NodeRuntime
-package import PlainText
+import NodeKit
 import Platform
+import Replay
 import Replication
-import Schema
 import Transport
 
 /// Admits MicroK8s workers as members, and signs the certificates of their kubelet and kube-proxy.

@@ -2,10 +2,9 @@
 // names, types and texts.
 
 package import Basics
-import EventHistory
 import FoundationEssentials
 package import Membership
-package import PlainText
+import Replay
 
 /// An error for MicroK8s's client, which prints `Connection failed. TEXT (CODE).`
 package struct MicroK8sRefusal: Error, Equatable {

@@ -2,15 +2,13 @@
 // two certificates. It has no client certificate: the secret of an invitation and the address of
 // the connection authenticate it. Replies are the same as MicroK8s's, including the content type.
 
-import AgentAPI
-import EventHistory
+import Basics
 import Hummingbird
 import Membership
-import MicroK8s
 import NIOCore
 import NIOHTTP1
-import NodeCommands
-import PlainText
+import NodeKit
+import Replay
 
 extension Routes {
   var microK8s: [ServedRoute] {

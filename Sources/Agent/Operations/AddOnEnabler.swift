@@ -1,19 +1,12 @@
-import AddOnControllers
-import AgentAPI
 import Basics
-import ControllerLoop
-import Distribution
+import FeatureKit
 import IngressFeature
-import IngressRules
-import KubernetesClient
-import KubernetesObjects
-import LoadBalancerRules
+import Kubernetes
 import Membership
 import NodeKit
-import NodeRuntime
-import PlainText
 import Platform
 import Projections
+import Rules
 
 /// Checks that an add-on can be turned on, and waits until it works.
 struct AddOnEnabler: NodeOperation {

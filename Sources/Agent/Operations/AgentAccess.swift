@@ -1,18 +1,12 @@
-package import AgentAPI
 package import Basics
-import Components
-import Hooks
-package import KubernetesClient
+package import FeatureKit
+package import Kubernetes
 package import Logging
 package import Membership
-package import NodeFiles
 package import NodeKit
-package import NodeOptions
-package import NodeRuntime
-package import Notifications
 package import Platform
 import Projections
-import Replication
+package import Rules
 
 /// The running node, as the features get it.
 package struct AgentAccess: NodeAccess {

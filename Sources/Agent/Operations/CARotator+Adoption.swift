@@ -1,16 +1,13 @@
 // Keeps this node's files of the Kubernetes CA as the newest `kubernetes-ca.rotated` says.
 
-import AgentAPI
 import Basics
-package import Certificates
-import Components
+import Kubernetes
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
-package import NodeRuntime
+import NodeKit
 import Platform
 import Replication
+package import Transport
 
 extension CARotator {
   /// Returns the CAs for a stage, from this node's files or those of a peer; nil if no node

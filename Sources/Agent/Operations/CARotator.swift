@@ -1,15 +1,11 @@
-package import AgentAPI
 import Basics
-import Certificates
-import Components
-import KubernetesClient
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Membership
-import NodeFiles
-import NodeKit
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
+import Transport
 
 /// Carries out `muster kubernetes rotate-ca`. Each stage is an event, after which the control-plane
 /// nodes follow one after another. The same command continues a rotation that was interrupted.

@@ -1,17 +1,12 @@
-package import AgentAPI
 package import Basics
-import Certificates
 import EventLog
-import Hooks
 import Lifecycle
 import Logging
 import Membership
-import NodeChanges
-import NodeFiles
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 import Projections
+import Transport
 
 /// Runs on nodes of a cluster whose history another cluster continued. Control-plane nodes report
 /// the new cluster; workers move to it.

@@ -1,19 +1,15 @@
-package import AgentAPI
 import Basics
-import Components
-import EventHistory
+import FeatureKit
+import Kubernetes
 import Lifecycle
 package import Membership
-import NodeControllers
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 import Projections
+import Replay
 import Replication
-import StorageFeature
+import Rules
+import VolumesFeature
 
 /// Previews the effect of a command, on workers too.
 package struct CommandPreviewer: NodeOperation {

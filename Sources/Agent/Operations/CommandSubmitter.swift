@@ -1,13 +1,9 @@
-package import AgentAPI
 import Basics
 import Lifecycle
 package import Membership
-import NodeFiles
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 import Replication
-import Schema
 
 /// Commands that append events to the log.
 package struct CommandSubmitter: NodeOperation {

@@ -1,15 +1,11 @@
-import AgentAPI
 package import Basics
-package import Components
-import KubernetesClient
+package import Kubernetes
 package import Membership
 import NIOCore
-import NodeFiles
-import NodeOptions
-package import NodeRuntime
+import NodeKit
 import Platform
-import Proxy
 import Replication
+import Transport
 
 /// Answers the `Supervisor` of this node's components about their cluster.
 package struct ComponentCluster: NodeOperation, ComponentHost {

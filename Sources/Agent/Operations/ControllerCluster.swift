@@ -1,21 +1,11 @@
-import AddOnControllers
-import AgentAPI
 import Basics
-import Components
-package import ControllerKit
-import ControllerLoop
-import KubernetesClient
-import KubernetesObjects
-import LoadBalancerRules
+import FeatureKit
+import Kubernetes
 package import Membership
-import NodeControllers
-import NodeFiles
 import NodeKit
-import NodeOptions
-package import NodeRuntime
 package import Platform
 import Projections
-package import Replication
+package import Rules
 
 /// Gives the controllers of a control-plane node its log, and runs their errands.
 package struct ControllerCluster: NodeOperation, ControllerHost {

@@ -1,17 +1,11 @@
-package import AgentAPI
 import Basics
-import Components
-import DatastoreNode
+import DatastoreServer
+import Kubernetes
 import Membership
-import Monitoring
-import NodeFiles
-import NodeOptions
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 package import Projections
 import Replication
-import Reports
 
 /// What commands ask about the datastore, on this node and on the others.
 package struct DatastoreQueries: NodeOperation {

@@ -1,12 +1,10 @@
-import AgentAPI
-import KubernetesClient
-import KubernetesObjects
+import Basics
+import Kubernetes
 import Logging
 import Membership
-import NodeControllers
-import NodeRuntime
-import PlainText
+import NodeKit
 import Platform
+import Rules
 
 /// Reads from Kubernetes what drains would do.
 struct DrainPreview: NodeOperation {

@@ -1,19 +1,12 @@
-package import AgentAPI
 import Basics
-import Certificates
-import ControllerKit
-import ControllerLoop
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Logging
 package import Membership
-package import NodeControllers
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
+package import Rules
+import Transport
 
 /// What commands and rollouts do inside Kubernetes, as its administrator.
 package struct KubernetesAdministrator: NodeOperation {

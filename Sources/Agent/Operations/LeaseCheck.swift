@@ -1,13 +1,11 @@
-import AgentAPI
 import Basics
-import Components
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
-import NodeOptions
 import Platform
 import Projections
+import Rules
 
 /// Asks whether a kube-controller-manager is at work. After a power cut, all Nodes and pods may
 /// look ready while it waits for its lease, and Services lead to the pods' old addresses.

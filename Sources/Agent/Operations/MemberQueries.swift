@@ -1,12 +1,8 @@
-package import AgentAPI
 package import Basics
+import FeatureKit
 import Lifecycle
 import Membership
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 package import Projections
 import Replication

@@ -1,15 +1,11 @@
-import AgentAPI
-import Certificates
-import Hooks
+import FeatureKit
+import Lifecycle
 import Logging
 import Membership
 import NIOCore
-import NodeChanges
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
+import Transport
 
 /// A command or a question that a running node carries out. It holds no state: it reads the node,
 /// asks the cluster, and passes a `NodeChange` to `RunningNode.apply`.

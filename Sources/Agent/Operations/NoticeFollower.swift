@@ -1,12 +1,8 @@
-import AgentAPI
 import Basics
-import Hooks
+import Lifecycle
 import Logging
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
-package import NodeRuntime
+import NodeKit
 import Platform
 import Replication
 

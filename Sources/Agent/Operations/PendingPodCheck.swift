@@ -1,10 +1,9 @@
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeControllers
-import NodeKit
 import Platform
 import Projections
+import Rules
 
 /// Asks whether a pod waits for the cluster, rather than for a reason of its own.
 struct PendingPodCheck: Sendable {

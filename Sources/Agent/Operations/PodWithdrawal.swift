@@ -1,16 +1,10 @@
-package import AgentAPI
 import Basics
-import Components
-import ControllerKit
-import ControllerLoop
+import FeatureKit
+import Kubernetes
 package import Membership
-import NodeControllers
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
+package import NodeKit
 import Platform
-import Replication
+import Rules
 
 /// Takes a node's pods out of their Services before muster ends them without a drain.
 package struct PodWithdrawal: NodeOperation {

@@ -1,18 +1,13 @@
-package import AgentAPI
 package import Basics
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
+package import NodeKit
 import Platform
 package import Projections
 import Replication
 import Synchronization
-import WorkerProxy
 
 /// What a node answers around a recovery: to its operator, to a node that recovers, and to one that
 /// was lost.

@@ -1,15 +1,11 @@
-package import AgentAPI
 import Basics
-import Components
-import ControllerKit
-import ControllerLoop
-import KubernetesClient
+import FeatureKit
+import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
-import NodeKit
-package import NodeRuntime
+package import NodeKit
 import Platform
+import Rules
 import SoftwareFeature
 
 /// This node's part in a rollout. The leader only says when to look: what to do comes from a

@@ -1,18 +1,12 @@
-package import AgentAPI
 package import Basics
-import Components
-import Distribution
-import KubernetesClient
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Logging
 package import Membership
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import NodeRuntime
+package import NodeKit
 import Platform
 import Replication
-import Schema
 
 /// Brings the settings of Kubernetes and their files to this node, and records the first ones.
 package struct SettingsInstaller: NodeOperation {

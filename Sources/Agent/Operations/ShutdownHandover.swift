@@ -1,8 +1,6 @@
-import AgentAPI
 import Logging
 import Membership
-import NodeFiles
-package import NodeRuntime
+import NodeKit
 import Platform
 import Replication
 

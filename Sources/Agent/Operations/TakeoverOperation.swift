@@ -1,13 +1,9 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Lifecycle
 package import Membership
-import NodeChanges
-import NodeFiles
 import NodeKit
-import NodeOptions
-package import NodeRuntime
 import Platform
 
 /// The part of a server that stays in a `Handover`. It compares the files of settings, and each

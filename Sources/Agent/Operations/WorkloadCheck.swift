@@ -1,12 +1,10 @@
-import AgentAPI
-import Components
-import ControllerKit
-import ControllerLoop
+import FeatureKit
+import Kubernetes
 package import Membership
 import NodeKit
-package import NodeRuntime
 import Platform
 package import Projections
+import Rules
 
 /// Asks Kubernetes whether its controllers are at work, and whether a pod waits for the cluster.
 package struct WorkloadCheck: Sendable {

@@ -2,14 +2,13 @@
 // member of the cluster with its node key. Workers have no other credentials and lose access with
 // their membership. That includes MicroK8s workers, whose certificates name their node.
 
-import AgentAPI
 import Basics
-import Certificates
 import Membership
 import NIOCore
 import NIOSSL
-import NodeRuntime
+import NodeKit
 import Synchronization
+import Transport
 
 /// A caller that has been authenticated.
 enum KubernetesCaller: Sendable {

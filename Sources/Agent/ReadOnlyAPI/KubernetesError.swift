@@ -1,9 +1,9 @@
 // The errors of the Kubernetes API. Clients act on the code, reason and details of the Status
 // object.
 
-import EventHistory
+package import Basics
 import Membership
-package import PlainText
+import Replay
 
 /// An error in the form of kube-apiserver (k8s.io/apimachinery, api/errors).
 package struct KubernetesError: Error {

@@ -9,12 +9,10 @@
 // If it does not know what a client was sent, the watch sends the nodes again.
 
 import Basics
-import EventHistory
-import Hooks
-import KubernetesAPI
 import Membership
-import NodeRuntime
+import NodeKit
 import Platform
+import Replay
 import Replication
 import Synchronization
 

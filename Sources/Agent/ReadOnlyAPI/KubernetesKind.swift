@@ -3,9 +3,9 @@
 // Pods, events and leases are always empty and not in discovery. They can be listed only because
 // `kubectl describe node` requests them without discovery.
 
-import EventHistory
+package import Basics
 import Membership
-package import PlainText
+import Replay
 
 /// A kind of object in the Kubernetes API.
 package enum KubernetesKind: String, CaseIterable, Sendable {

@@ -3,11 +3,10 @@
 // It becomes a JSON document only when it is sent. Thousands of objects can therefore be kept,
 // compared and shared.
 
-import Basics
-import EventHistory
+package import Basics
 import Membership
-package import PlainText
 import Projections
+import Replay
 
 package struct KubernetesObject: Sendable {
   /// The content of a node object.

@@ -1,8 +1,8 @@
 // Parsers for the path, the query and the Accept header of requests to the Kubernetes API. Requests
 // are untrusted: each parser returns a value or an error, with the position and the reason.
 
+import Basics
 import Membership
-import PlainText
 
 /// The meaning of a request's path.
 package enum KubernetesPath: Equatable {

@@ -3,16 +3,14 @@
 //
 // It handles every method and path itself, because each error must be a Kubernetes `Status`.
 
-import EventHistory
+import Basics
 import HTTPTypes
 import Hummingbird
-import KubernetesAPI
 import Membership
 import NIOCore
-import NodeOptions
-import NodeRuntime
-import PlainText
+import NodeKit
 import Platform
+import Replay
 
 struct KubernetesRoutes: HTTPResponder {
   typealias Context = AgentRequestContext

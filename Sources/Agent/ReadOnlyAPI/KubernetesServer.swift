@@ -4,9 +4,7 @@
 import Basics
 import HummingbirdCore
 import Membership
-import NodeFiles
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
 
 struct KubernetesServer: NodeService {

@@ -2,13 +2,11 @@
 // from the log, then new changes as they happen.
 
 import Basics
-import EventHistory
 import Hummingbird
-import KubernetesAPI
 import Membership
 import NIOCore
-import PlainText
 import Platform
+import Replay
 
 struct KubernetesStream: Sendable {
   let hub: KubernetesHub

@@ -3,10 +3,9 @@
 // scripts that count columns work.
 
 package import Basics
-import EventHistory
 import Membership
-package import PlainText
 import Projections
+import Replay
 
 package struct KubernetesTable {
   /// `v1` or `v1beta1`.

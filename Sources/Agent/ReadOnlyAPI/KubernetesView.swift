@@ -4,7 +4,6 @@
 
 package import Basics
 package import Membership
-import PlainText
 package import Projections
 
 package struct KubernetesView: Sendable {

@@ -4,9 +4,9 @@
 // A watch has no queue. It keeps its position in the log and the objects that its client has. A
 // slow client gets fewer intermediate states, but always a correct result.
 
-package import EventHistory
 package import Membership
 import Projections
+package import Replay
 
 /// An event of a watch.
 package struct KubernetesChange: Sendable {

@@ -1,12 +1,9 @@
-import AgentAPI
 import Basics
-import Components
+import Kubernetes
 package import Membership
 import NIOCore
-import NodeFiles
-import NodeOptions
-package import Proxy
-import Transport
+import NodeKit
+package import Transport
 
 extension AgentSettings {
   package var proxyOptions: ProxyOptions {

@@ -1,14 +1,12 @@
 // What all parts of an agent share: settings, identity, event loops and the logger.
 
-package import AgentAPI
 package import Basics
-package import Certificates
 package import Logging
 package import Membership
 package import NIOCore
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 package import Platform
+package import Transport
 
 /// Shared by everything that runs in one agent.
 package struct NodeContext: Sendable {

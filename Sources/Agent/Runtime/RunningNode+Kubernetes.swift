@@ -1,11 +1,9 @@
 // How a node reaches the API servers.
 
 import Basics
-import Components
-package import KubernetesClient
+package import Kubernetes
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 
 extension RunningNode {

@@ -1,21 +1,16 @@
 // What a node answers about itself, and about the owners of keys.
 
-package import AgentAPI
 package import Basics
-package import Components
-import ControllerLoop
-import EventHistory
-package import Hooks
+import FeatureKit
+package import Kubernetes
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeKit
-import NodeOptions
-package import PlainText
+package import NodeKit
 import Platform
 import Projections
-package import Proxy
+import Replay
 import Replication
+package import Transport
 
 extension RunningNode {
   /// Returns the running control-plane node, or explains why `verb` is impossible here.

@@ -1,22 +1,16 @@
-package import AgentAPI
-package import Certificates
-package import Components
-package import Hooks
-package import KubernetesClient
+import Basics
+package import FeatureKit
+package import Kubernetes
 package import Lifecycle
 package import Logging
 package import Membership
 package import NIOPosix
-package import NodeChanges
-package import NodeFiles
 package import NodeKit
-package import NodeOptions
-import PlainText
 package import Platform
 import Projections
-package import Proxy
 import Synchronization
-import Volumes
+package import Transport
+import VolumesFeature
 
 /// What an agent's node is at this moment. Commands and routes read it; only a `NodeChange` that is
 /// passed to `apply` gives the node another role or cluster.

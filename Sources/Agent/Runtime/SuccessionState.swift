@@ -1,7 +1,6 @@
-package import AgentAPI
 package import Basics
 import Membership
-import PlainText
+package import NodeKit
 package import Projections
 
 /// What a node knows of clusters that succeed others. In memory only, since peers repeat it.

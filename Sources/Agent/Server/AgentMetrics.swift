@@ -2,27 +2,19 @@
 //
 // Whatever may hang, like a disk, is waited for only as long as a scrape can take.
 
-import AgentAPI
 import Basics
-import Components
-import ControllerKit
-import ControllerLoop
-import DatastoreNode
+import DatastoreServer
 import EventLog
-import Hooks
+import FeatureKit
 import Hummingbird
+import Kubernetes
 import Membership
-import Monitoring
 import NIOCore
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 import Projections
-import Proxy
 import Replication
+import Rules
 import Transport
 
 /// Gathers the metrics of a node.

@@ -1,10 +1,8 @@
-import AgentAPI
 import Basics
 import FoundationEssentials
 import Hummingbird
 import Membership
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
 
 /// A request whose access has been checked, as its handler gets it.

@@ -1,4 +1,4 @@
-import AgentAPI
+import FeatureKit
 import HTTPTypes
 import Hummingbird
 import NIOCore

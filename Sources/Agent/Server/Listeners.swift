@@ -1,14 +1,10 @@
-import AgentAPI
 import Basics
+package import FeatureKit
 import HummingbirdCore
 import HummingbirdTLS
 import Logging
 import Membership
-import NodeFiles
-package import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
+import NodeKit
 package import Platform
 import Transport
 

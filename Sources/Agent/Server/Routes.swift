@@ -1,13 +1,12 @@
 // Serves the routes of `API`. A handler is only reached through `serve`, which checks the access.
 
-import AgentAPI
+import FeatureKit
 import HTTPTypes
 import Hummingbird
 import Membership
 import NIOCore
 import NIOHTTP1
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
 

@@ -1,4 +1,3 @@
-import AgentAPI
 import AsyncHTTPClient
 import Basics
 import Logging
@@ -6,10 +5,9 @@ import Membership
 import NIOCore
 import NIOHTTP1
 import NIOSSL
-import NodeRuntime
+import NodeKit
 import Platform
-import Proxy
-import Schema
+import Replication
 import Transport
 
 /// Checks this node's real API server every two seconds, and has the log record when it becomes

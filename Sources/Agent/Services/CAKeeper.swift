@@ -1,13 +1,11 @@
-import AgentAPI
 import Basics
-import Certificates
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
+import Transport
 
 /// Follows a rotation of the Kubernetes CA if its command has not reached this control-plane node.
 ///

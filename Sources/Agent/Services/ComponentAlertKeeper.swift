@@ -1,4 +1,4 @@
-import NodeKit
+import FeatureKit
 import Projections
 
 /// Posts the problems of the supervisor and of the leader's controllers. Both have loops of their

@@ -1,9 +1,8 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
 

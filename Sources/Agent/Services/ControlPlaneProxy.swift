@@ -2,17 +2,13 @@
 // an operator's kubectl, reach the API servers as on a worker: 127.0.0.1:16443 works on every node
 // without a load balancer. The list of servers comes from the applied state.
 
-import AgentAPI
-import Components
+import Kubernetes
 import Logging
 import Membership
 import NIOCore
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
-import Proxy
 import Transport
-import WorkerProxy
 
 struct ControlPlaneProxy: NodeService {
   let proxy: TCPProxy

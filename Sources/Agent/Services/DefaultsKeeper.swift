@@ -1,5 +1,5 @@
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 

@@ -1,6 +1,5 @@
+import FeatureKit
 import Membership
-import NodeKit
-import NodeRuntime
 import Platform
 
 /// Runs services once the log says that they are needed. Until then they cost one look a second at

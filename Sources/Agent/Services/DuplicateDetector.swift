@@ -1,8 +1,7 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Membership
 import NodeKit
-import NodeRuntime
 import Platform
 
 /// Checks after each change of a member's address whether an agent still runs at the old one.

@@ -1,12 +1,8 @@
-import AgentAPI
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
 import Replication
-import Schema
 
 /// Has the log record this node's addresses and version, whenever they are announced.
 struct EndpointReporter: NodeService {

@@ -1,10 +1,10 @@
+package import FeatureKit
 import IngressFeature
 import NetworkFeature
-package import NodeKit
-import NotifyFeature
-import ObjectHistoryFeature
+import NotificationsFeature
 import SoftwareFeature
-import StorageFeature
+import UndoFeature
+import VolumesFeature
 
 extension NodeAccess {
   /// Creates all features of an agent.

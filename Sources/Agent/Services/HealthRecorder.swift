@@ -1,8 +1,6 @@
-import AgentAPI
 import Basics
-import NodeFiles
+import FeatureKit
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
 import Synchronization

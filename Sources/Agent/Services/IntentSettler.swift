@@ -1,9 +1,8 @@
-import AgentAPI
 import Basics
 import Lifecycle
 import Logging
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The joins and leaves that have a file: `PendingIntents` in the agent.

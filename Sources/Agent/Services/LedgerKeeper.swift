@@ -1,7 +1,5 @@
-import Hooks
-import NodeFiles
+import FeatureKit
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
 

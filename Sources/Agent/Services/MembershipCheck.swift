@@ -1,6 +1,5 @@
-import AgentAPI
 import Basics
-import NodeRuntime
+import NodeKit
 import Platform
 import Projections
 

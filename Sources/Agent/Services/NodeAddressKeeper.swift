@@ -1,7 +1,7 @@
 import Basics
+import FeatureKit
 import Membership
 import NodeKit
-import NodeOptions
 import Platform
 import Projections
 

@@ -1,9 +1,9 @@
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Logging
-import NodeKit
 import Platform
 import Projections
+import Rules
 
 /// The part of an `ObjectCache` that a keeper reads.
 protocol WatchedObjects: Sendable {

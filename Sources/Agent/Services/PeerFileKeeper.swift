@@ -1,9 +1,7 @@
-import AgentAPI
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
 

@@ -1,17 +1,12 @@
-import Components
-import ControllerKit
-import ControllerLoop
 import Datastore
-import EtcdAPI
-import KubernetesClient
-import KubernetesObjects
+import DatastoreServer
+import Kubernetes
 import Logging
 import Membership
 import NIOCore
-import NodeFiles
-import NodeRuntime
+import NodeKit
 import Platform
-import Proxy
+import Rules
 import Transport
 
 /// Moves pods off API servers that fail: carries out what `ServiceFailover` decides, for the

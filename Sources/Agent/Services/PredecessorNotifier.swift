@@ -1,8 +1,7 @@
-import AgentAPI
 import Basics
 import Logging
 import Membership
-import NodeRuntime
+import NodeKit
 import Platform
 
 /// Runs on the first node of a cluster that continued another one's history. It looks for machines

@@ -1,22 +1,13 @@
-import AgentAPI
-package import Components
-import ControllerLoop
-import Distribution
-import Hooks
-import KubernetesClient
+import FeatureKit
+package import Kubernetes
 import Logging
 import Membership
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 package import Platform
 import PodNetwork
 import Projections
 import Replication
-import Schema
-import Volumes
+import VolumesFeature
 
 extension Services {
   /// For as long as muster runs Kubernetes on this node.

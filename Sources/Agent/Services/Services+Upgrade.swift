@@ -1,11 +1,8 @@
-import Distribution
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Membership
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 
 extension Services {

@@ -1,23 +1,15 @@
-import AgentAPI
 package import Basics
-import Components
-import ControllerLoop
-import Controllers
-import Hooks
+package import FeatureKit
+import Kubernetes
 import Lifecycle
 import Logging
 import Membership
-import NodeCommands
-import NodeControllers
-import NodeFiles
-package import NodeKit
-import NodeOptions
-package import NodeRuntime
+import NodeKit
 package import Platform
 import Projections
 import Replication
-import Schema
-import Volumes
+import Rules
+import VolumesFeature
 
 /// The services of the agent and of each role, in the order in which they start. This is the only
 /// type here that sees the whole node: each service gets what it reads.

@@ -1,6 +1,6 @@
+import FeatureKit
 import Logging
 import Membership
-import NodeKit
 import Platform
 import Projections
 

@@ -1,9 +1,8 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
-import NodeRuntime
 import Platform
 
 /// Tells the servers when this agent stops in order, and when it runs again. They keep that in

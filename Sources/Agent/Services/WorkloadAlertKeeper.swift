@@ -1,5 +1,5 @@
+import FeatureKit
 import Membership
-import NodeKit
 import Projections
 
 /// While this node leads, regularly runs the check of the workloads that `muster health` has, so

@@ -2,7 +2,6 @@
 // when they are equal. Host names are resolved only when a node dials them.
 
 import Glibc
-package import PlainText
 
 /// A host without a port: an IP address of either family, or a name.
 package enum Host: Hashable, Comparable, Sendable, CustomStringConvertible {

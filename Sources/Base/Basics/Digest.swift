@@ -1,5 +1,3 @@
-import PlainText
-
 /// A SHA-256 value, 32 bytes.
 package struct Digest: Hashable, Comparable, Sendable, CustomStringConvertible {
   package let words: [4 of UInt64]
@@ -13,7 +11,7 @@ package struct Digest: Hashable, Comparable, Sendable, CustomStringConvertible {
   }
   /// Parses exactly 64 hex digits.
   package init?(_ text: String) {
-    guard let bytes = PlainText.bytes(hex: text) else { return nil }
+    guard let bytes = Basics.bytes(hex: text) else { return nil }
     self.init(bytes: bytes)
   }
   package var bytes: [UInt8] {

@@ -1,7 +1,7 @@
 // Kubernetes takes objects that nest 10,000 deep. Foundation refuses a whole document if any part
 // of it nests deeper than 512, and has no way to read one element of a list by itself.
 
-import PlainText
+import Basics
 
 /// JSON that is split without being decoded. What is no JSON gives pieces that are none either.
 package struct JSONText: Sendable {

@@ -4,7 +4,6 @@
 import Basics
 import Glibc
 package import Logging
-import PlainText
 
 package enum LogOutput {
   /// - Throws: `Failure` with exit code 2 for an unknown level or format.

@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// Quotes a text as one word of a shell command.
 package func shellQuoted(_ text: String) -> String {

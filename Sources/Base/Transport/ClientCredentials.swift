@@ -1,4 +1,3 @@
-package import Certificates
 package import NIOSSL
 
 /// A client's credentials for a Kubernetes API server: a certificate, a token, or neither.

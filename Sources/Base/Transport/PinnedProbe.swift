@@ -1,4 +1,3 @@
-import Certificates
 package import NIOCore
 import NIOPosix
 import NIOSSL

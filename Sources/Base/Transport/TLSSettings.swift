@@ -1,4 +1,3 @@
-package import Certificates
 import Crypto
 package import NIOCore
 package import NIOSSL

@@ -1,7 +1,6 @@
-import AgentAPI
 import ArgumentParser
 import FoundationEssentials
-import NodeFiles
+import NodeKit
 import Platform
 
 struct DatastoreCommand: AsyncParsableCommand {

@@ -1,18 +1,14 @@
 // Commands that move all objects: into a file, out of one, and from another datastore.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import Components
-import DatastoreCopy
-import EventHistory
 import Glibc
+import Kubernetes
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 struct ExportDatastore: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

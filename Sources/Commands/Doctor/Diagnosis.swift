@@ -1,8 +1,8 @@
 // The checks of `muster doctor` and their results. Each check has a stable id; a result that needs
 // action names a command to run.
 
-import AgentAPI
 import Membership
+import NodeKit
 package import Projections
 
 /// The result of `muster doctor`.

@@ -1,8 +1,7 @@
 // Alerts that running nodes report and that are not in the log: members that run twice, and other
 // clusters that continue the same history.
 
-import AgentAPI
-import NodeFiles
+import NodeKit
 import Projections
 
 extension DoctorCheck {

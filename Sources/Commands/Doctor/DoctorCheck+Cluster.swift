@@ -1,9 +1,8 @@
 // Checks of the cluster, from this node's log and, if it runs, from its agent.
 
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 import Projections
 
 extension DoctorCheck {

@@ -1,11 +1,10 @@
 // Checks of the Kubernetes that muster runs, and of what it needs beside muster.
 
-import AgentAPI
+import Basics
 import Membership
 import NIOCore
 import NIOPosix
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
 

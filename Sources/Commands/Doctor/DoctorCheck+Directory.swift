@@ -1,7 +1,7 @@
 // Checks of the data dir (presence, owner, permissions, leftovers) and of the node's identity.
 
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 extension DoctorCheck {

@@ -1,8 +1,8 @@
 // Checks of the operator's hooks and of the files that joining nodes receive.
 
-import Hooks
+import Basics
 import Membership
-import PlainText
+import NodeKit
 import Projections
 
 extension DoctorCheck {

@@ -1,9 +1,8 @@
 // Checks of the log and its disk.
 
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 

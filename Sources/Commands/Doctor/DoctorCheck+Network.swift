@@ -2,7 +2,7 @@
 
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 
 extension DoctorCheck {
   static let network = [

@@ -1,11 +1,10 @@
 // Checks of the agent's process and of a worker's proxy.
 
-import AgentAPI
 import Basics
+import Kubernetes
 import Membership
-import NodeOptions
+import NodeKit
 import Platform
-import WorkerProxy
 
 extension DoctorCheck {
   static let system = [

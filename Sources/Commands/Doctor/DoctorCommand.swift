@@ -1,6 +1,5 @@
 import ArgumentParser
-import Doctor
-import PlainText
+import Basics
 
 struct DoctorCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(

@@ -1,8 +1,7 @@
 // Finds out whether the agent would start with `agent.yaml` as it is now.
 
 import FoundationEssentials
-import NodeFiles
-import NodeOptions
+import NodeKit
 
 extension DoctorFactCollector {
   /// Reads the options as an agent would that is started from this shell.

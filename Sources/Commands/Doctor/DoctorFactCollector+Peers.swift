@@ -1,15 +1,13 @@
 // Asks the other nodes how they are, and whether they reach this one.
 
-import AgentAPI
 import Basics
-import Certificates
+import Kubernetes
 import Membership
 import NIOCore
 import NIOPosix
-import NodeFiles
+import NodeKit
 import Platform
 import Transport
-import WorkerProxy
 
 extension DoctorFactCollector {
   private struct ContactTarget: Sendable {

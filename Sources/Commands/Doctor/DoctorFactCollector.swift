@@ -3,21 +3,17 @@
 // a timeout, and all together take at most five seconds. If a disk or the network hangs, the other
 // checks still run.
 
-import AgentAPI
 import Basics
-import Certificates
-import EventHistory
 import EventLog
 import Glibc
-import Hooks
+import Kubernetes
 import Membership
 import NIOCore
 import NIOPosix
-package import NodeFiles
-import NodeOptions
+package import NodeKit
 import Platform
+import Replay
 import Transport
-import WorkerProxy
 
 extension Diagnosis {
   /// Examines the node in a data dir, whether its agent runs or not.

@@ -1,15 +1,12 @@
 // The doctor's input as plain values. `DoctorFactCollector` gathers them once, the checks evaluate
 // them, and tests construct them.
 
-import AgentAPI
 import Basics
-import Hooks
+import Kubernetes
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 import Projections
-import WorkerProxy
 
 /// The result of reading something that may be missing or unusable.
 enum ReadResult<Value: Sendable>: Sendable {

@@ -1,11 +1,10 @@
 // The facts that the doctor reads from the file system. It opens only the files that it must.
 
-import Certificates
 import FoundationEssentials
 import Glibc
-import NodeFiles
+import NodeKit
 import Platform
-import YAML
+import Transport
 
 enum DoctorFiles {
   /// Returns the properties of a file or directory; nil if there is none. Symbolic links are not

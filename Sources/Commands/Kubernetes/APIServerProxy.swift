@@ -1,7 +1,6 @@
-import AgentAPI
 import ArgumentParser
-import NodeOptions
-import WorkerProxy
+import Kubernetes
+import NodeKit
 
 struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(

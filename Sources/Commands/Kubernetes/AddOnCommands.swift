@@ -1,14 +1,11 @@
 // MicroK8s's enable, disable, start, stop and reset.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import Components
-import Distribution
 import Glibc
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 struct AddOnOptions: ParsableArguments {

@@ -1,8 +1,7 @@
-import AgentAPI
 import ArgumentParser
-import Components
 import Glibc
-import NodeFiles
+import Kubernetes
+import NodeKit
 import Platform
 
 /// The command line of a program that muster only starts, like kubectl.

@@ -1,7 +1,6 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import NodeFiles
+import NodeKit
 import Platform
 
 struct Config: AsyncParsableCommand {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Distribution
+import Kubernetes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 

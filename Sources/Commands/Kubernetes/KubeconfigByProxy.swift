@@ -4,7 +4,7 @@ import Glibc
 import Membership
 import NIOCore
 import NIOPosix
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The kubeconfig of a control-plane node names that node's API server. While that starts or is

@@ -1,17 +1,13 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import Distribution
 import Glibc
+import Kubernetes
 import Membership
-import NodeFiles
-import ObjectArchive
-import PastObjects
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
 import SoftwareFeature
+import UndoFeature
 
 struct Kubectl: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,12 +1,10 @@
-import AgentAPI
 import ArgumentParser
-import Components
+import Basics
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
 
 struct KubernetesCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
-import Distribution
 import Glibc
-import NodeFiles
+import Kubernetes
+import NodeKit
 import Platform
 
 /// A copy of kubectl for users without root, who cannot read the data directory.

@@ -1,13 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 extension KubernetesUser.Role: ExpressibleByArgument {}
 

@@ -1,18 +1,13 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import Components
-import Distribution
-import EventHistory
 import Glibc
+import Kubernetes
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import PodNetwork
 import Projections
-import Reports
+import Replay
 
 struct Init: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(

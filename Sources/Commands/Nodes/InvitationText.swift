@@ -1,7 +1,7 @@
 // The output of add-node, in the words and formats of MicroK8s, because scripts read them. Only the
 // program's name differs, and the pretty text ends with one more line.
 
-import AgentAPI
+import NodeKit
 
 struct InvitationText {
   private let invitation: Invitation

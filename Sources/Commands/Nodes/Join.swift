@@ -1,10 +1,8 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Glibc
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 
 struct Join: AsyncParsableCommand, TakesAgentOptions {

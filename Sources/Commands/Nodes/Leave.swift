@@ -1,8 +1,7 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import NodeChanges
-import NodeFiles
+import Lifecycle
+import NodeKit
 
 struct Leave: AsyncParsableCommand, AsksForAbsence {
   static let absence = ErrorCode.alone

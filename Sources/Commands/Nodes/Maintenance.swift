@@ -1,8 +1,7 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
-import NodeOptions
+import NodeKit
 
 struct Maintenance: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

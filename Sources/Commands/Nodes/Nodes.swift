@@ -1,7 +1,6 @@
-import AgentAPI
 import ArgumentParser
+import NodeKit
 import Projections
-import Reports
 
 struct Nodes: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,10 +1,9 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import PlainText
+import NodeKit
 import Platform
+import Replay
 
 struct PolicyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,9 +1,8 @@
-import AgentAPI
 import ArgumentParser
-import NodeChanges
+import Lifecycle
+import NodeKit
 import Platform
 import Projections
-import Reports
 
 struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
-import AgentAPI
 import ArgumentParser
 import Basics
+import NodeKit
 
 struct Rejoin: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

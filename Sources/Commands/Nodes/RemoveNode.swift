@@ -1,6 +1,6 @@
-import AgentAPI
 import ArgumentParser
 import Membership
+import NodeKit
 
 struct RemoveNode: AsyncParsableCommand, AsksForAbsence {
   static let absence = ErrorCode.nodeUnknown

@@ -1,7 +1,7 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
+import NodeKit
 
 struct RoleCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,14 +1,9 @@
-import AgentAPI
 import Basics
-import DatastoreCopy
-import EventHistory
 import FoundationEssentials
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
-import Reports
-import SettingInput
+import Replay
 
 /// The secret of an invitation that all machines get before the first one has started.
 struct SharedToken {

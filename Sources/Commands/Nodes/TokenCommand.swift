@@ -1,7 +1,6 @@
-import AgentAPI
 import ArgumentParser
 import Membership
-import Reports
+import NodeKit
 
 struct TokenCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

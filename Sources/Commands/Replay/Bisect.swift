@@ -1,10 +1,10 @@
 import ArgumentParser
-import EventHistory
+import Basics
 import Membership
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 struct Bisect: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

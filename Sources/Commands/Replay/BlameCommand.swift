@@ -1,6 +1,6 @@
 import ArgumentParser
-import EventHistory
-import Reports
+import NodeKit
+import Replay
 
 struct BlameCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

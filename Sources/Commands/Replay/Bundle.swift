@@ -1,11 +1,9 @@
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 struct Bundle: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

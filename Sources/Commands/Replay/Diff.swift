@@ -1,9 +1,9 @@
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 struct Diff: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,11 +1,10 @@
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 struct Events: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import ArgumentParser
-import NodeFiles
+import NodeKit
 
 /// Examines a log in a process of its own, because damage may end it by a signal. `agent` and
 /// `repair` start it and read its output.

@@ -1,9 +1,8 @@
 import ArgumentParser
 import Basics
-import EventHistory
-import NodeFiles
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 struct Export: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

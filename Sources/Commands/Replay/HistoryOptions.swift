@@ -1,13 +1,11 @@
 // Options shared by the commands that read history: which history, and how to print the result.
 
-import AgentAPI
 import ArgumentParser
-import EventHistory
+import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 /// Which history to read.
 struct HistoryOrigin: ParsableArguments {

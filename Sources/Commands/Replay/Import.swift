@@ -1,9 +1,7 @@
 import ArgumentParser
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
-import Reports
+import NodeKit
 
 struct Import: AsyncParsableCommand, TakesAgentOptions {
   static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Reports
+import NodeKit
 
 struct ProviderCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

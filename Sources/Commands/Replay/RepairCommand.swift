@@ -1,9 +1,8 @@
-import AgentAPI
 import ArgumentParser
 import Basics
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
+import NodeKit
 import Platform
 
 struct RepairCommand: AsyncParsableCommand {

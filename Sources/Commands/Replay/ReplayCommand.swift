@@ -1,9 +1,8 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import Reports
+import NodeKit
+import Replay
 
 struct ReplayCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

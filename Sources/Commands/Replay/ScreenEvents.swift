@@ -1,10 +1,9 @@
 // Events on a terminal, which is too narrow for the table that a pipe gets.
 
 import Basics
-import EventHistory
 import Membership
-import PlainText
 import Projections
+import Replay
 
 extension Screen {
   private static let indexWidth = 5

@@ -1,8 +1,8 @@
 import ArgumentParser
-import EventHistory
-import PlainText
+import Basics
+import NodeKit
 import Projections
-import Reports
+import Replay
 
 struct Show: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

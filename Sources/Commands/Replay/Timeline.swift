@@ -1,14 +1,11 @@
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
-import ObjectArchive
-import ObjectHistoryFeature
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
+import UndoFeature
 
 struct Timeline: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

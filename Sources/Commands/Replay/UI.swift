@@ -1,5 +1,5 @@
-import AgentAPI
 import ArgumentParser
+import NodeKit
 
 struct UI: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,11 +1,8 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
-import PlainText
-import Reports
+import NodeKit
+import Replay
 
 struct Verify: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

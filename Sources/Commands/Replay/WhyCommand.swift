@@ -1,12 +1,11 @@
-import AgentAPI
 import ArgumentParser
-import EventHistory
 import Membership
 import NetworkFeature
-import NetworkPolicies
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
+import Rules
 
 struct WhyCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

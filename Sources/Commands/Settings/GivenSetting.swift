@@ -1,15 +1,9 @@
-import AgentAPI
-import Backup
 import Basics
-import Components
-import DatastoreCopy
+import Kubernetes
 import Membership
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
-import SettingInput
-import Volumes
-import YAML
+import VolumesFeature
 
 /// A change from the command line or from a file. Its errors name its line.
 struct GivenSetting {

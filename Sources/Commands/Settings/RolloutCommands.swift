@@ -1,15 +1,12 @@
 // Commands that go from node to node. The leader takes the steps, so they outlive the command.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 extension Component: ExpressibleByArgument {}
 

@@ -1,15 +1,12 @@
 // muster set, unset and get. Their help and completions come from the `SettingTable`.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import Components
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
 
 extension SettingDefinition {
   /// The rows that `unset` completes.

@@ -1,15 +1,12 @@
-import Backup
 import Basics
-import Components
 import FoundationEssentials
+import Kubernetes
 import Membership
-import NodeOptions
-import Notifications
-import PlainText
+import NodeKit
 package import Platform
+import Rules
 import SwiftASN1
-import Volumes
-import YAML
+import VolumesFeature
 
 /// Reads the file of any setting as it was written, or refuses it with the cause. No message quotes
 /// the file, which may have a secret.

@@ -1,8 +1,8 @@
 // What `muster get -o settings` prints, and `muster set --file` reads.
 
-import EventHistory
+import Basics
 import Membership
-import PlainText
+import Replay
 
 enum SettingsFile {
   /// Returns the recorded settings that `muster set` takes, sorted by key. The same cluster takes

@@ -1,7 +1,7 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
+import NodeKit
 import Platform
 import Projections
 

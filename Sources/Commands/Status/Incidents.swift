@@ -1,13 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import ObjectArchive
-import PastObjects
-import PlainText
+import NodeKit
 import Projections
-import Reports
+import Replay
+import UndoFeature
 
 struct Incidents: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

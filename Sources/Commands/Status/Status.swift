@@ -1,12 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Glibc
 import Membership
-import NodeOptions
+import NodeKit
 import Platform
 import Projections
-import Reports
 
 struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   static let configuration = CommandConfiguration(

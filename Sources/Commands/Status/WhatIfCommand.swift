@@ -1,12 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import Components
-import EventHistory
+import Kubernetes
 import Membership
-import PlainText
+import NodeKit
 import Projections
-import Reports
+import Replay
 
 struct WhatIfCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,5 +1,5 @@
 import Crypto
-import LMDB
+import Platform
 package import Raft
 
 /// The SHA-256 hash of an entry and the hash before it.

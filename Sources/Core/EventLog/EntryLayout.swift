@@ -1,5 +1,5 @@
 import Basics
-import LMDB
+import Platform
 package import Raft
 
 /// The encoding of entries in the table `entries`. The key is the entry's index (8 bytes,

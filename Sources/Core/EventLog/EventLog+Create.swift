@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 import Raft
 
 extension EventLog {

@@ -1,5 +1,5 @@
 import Glibc
-import LMDB
+import Platform
 package import Raft
 import Synchronization
 

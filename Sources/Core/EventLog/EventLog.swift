@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 package import Raft
 import Synchronization
 

@@ -1,8 +1,7 @@
 import Glibc
-import LMDB
+import Platform
 package import Raft
 import Synchronization
-import Zlib
 
 /// The newest entries, which are durable in the file `journal` but not in LMDB yet.
 struct JournaledEntries: Sendable {

@@ -1,5 +1,5 @@
 import Glibc
-import LMDB
+import Platform
 
 /// An error of the log or its files: which operation failed, on what, and why.
 ///

@@ -1,5 +1,4 @@
 import Glibc
-import LMDB
 import Platform
 
 /// The files in a log's directory, and how they become durable.

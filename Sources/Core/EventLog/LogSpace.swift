@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 
 /// The space that a log uses and may use, in bytes.
 package struct LogSpace: Equatable, Sendable {

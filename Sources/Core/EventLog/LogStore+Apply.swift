@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 import Raft
 
 /// How writes are checked and applied to the tables.

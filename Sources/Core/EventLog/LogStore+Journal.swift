@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 import Raft
 
 /// The entries in the journal belong to the log, though LMDB does not have them yet.

@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 import Raft
 
 /// The tables of one log, and every read and write on them.

@@ -1,5 +1,5 @@
 import Glibc
-import LMDB
+import Platform
 import Raft
 import Synchronization
 

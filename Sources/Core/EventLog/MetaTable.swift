@@ -1,4 +1,4 @@
-import LMDB
+import Platform
 import Raft
 
 /// The keys of the table `meta`.

@@ -1,7 +1,6 @@
 import Glibc
-import LMDB
+import Platform
 package import Raft
-import Zlib
 
 /// The content of the vote file: values that a node must never forget, stored a second time outside
 /// LMDB. One flipped bit in a meta page of LMDB silently undoes the last commit, and a voter that

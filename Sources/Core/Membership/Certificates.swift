@@ -7,7 +7,6 @@
 // subjects, each signed once, within an hour after the join.
 
 package import Basics
-import PlainText
 
 extension NodeRecord {
   /// The version that is recorded for a MicroK8s worker.

@@ -3,7 +3,6 @@
 // every node.
 
 package import Basics
-import PlainText
 
 extension Cluster {
   /// Decides on a request.

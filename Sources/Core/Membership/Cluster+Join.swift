@@ -1,7 +1,6 @@
 // Which nodes may join, and which endpoints members may report.
 
 import Basics
-import PlainText
 
 extension Cluster {
   /// Decides on a join. The joiner is told the first problem found: first those that no new token

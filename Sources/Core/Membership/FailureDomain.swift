@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// The encoding of failure domains in the log.
 ///

@@ -1,7 +1,6 @@
 // Ids. Their texts and order are the same on every machine.
 
 package import Basics
-import PlainText
 
 /// A node's random identity. It is never reused and never 0. Printed as 16 hex digits.
 package struct NodeID: Hashable, Comparable, Sendable, TextCodable {

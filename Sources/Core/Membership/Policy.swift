@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// The settings of the cluster for `RolePolicy`, for suspecting nodes and for the datastore. They
 /// are part of the replicated state, so every leader applies the same ones.

@@ -1,7 +1,6 @@
 // The messages of refusals: what is refused, why, and what to do next.
 
 import Basics
-import PlainText
 
 extension NodeRole {
   /// The name on the command line and in tables.

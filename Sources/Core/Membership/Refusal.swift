@@ -1,5 +1,4 @@
 package import Basics
-package import PlainText
 
 /// The reason why the leader refuses a request. Nothing is appended.
 package enum Refusal: Error, Hashable, Sendable {

@@ -4,7 +4,6 @@
 
 import Basics
 package import Membership
-import PlainText
 
 /// The facts by which `muster health` judges a cluster.
 package struct HealthFacts: Sendable {

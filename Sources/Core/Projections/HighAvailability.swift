@@ -3,8 +3,8 @@
 // observation, if there is one, must both support it: a voter that is lost in either counts as
 // lost. Where muster runs Kubernetes, an API server must be left, too.
 
+import Basics
 package import Membership
-import PlainText
 
 /// A `Verdict` in words: whether the cluster survives the next failure, and which failures it would
 /// not survive. Names are in the order of joining.

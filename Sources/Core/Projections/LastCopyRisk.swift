@@ -1,5 +1,5 @@
+import Basics
 package import Membership
-import PlainText
 
 /// A control-plane node that may have the only copy of some objects, because no other one counts in
 /// the datastore. An operator is told so before the node goes.

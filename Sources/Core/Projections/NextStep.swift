@@ -4,7 +4,6 @@
 
 package import Basics
 import Membership
-import PlainText
 
 struct NextStep {
   private let cluster: Cluster

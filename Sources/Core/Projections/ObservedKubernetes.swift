@@ -1,7 +1,7 @@
 // What one node observes of the Kubernetes that muster runs. Every report reads it from here.
 
+import Basics
 package import Membership
-import PlainText
 
 /// The Nodes and API servers of a cluster.
 package struct ObservedKubernetes: Hashable, Sendable {

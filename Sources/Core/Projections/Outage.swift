@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension StatusReport {
   static func outage(_ facts: StatusFacts, _ availability: HighAvailability, _ nodes: NodeTable)

@@ -4,7 +4,6 @@
 
 package import Basics
 import Membership
-import PlainText
 
 /// The text of a worker's provider.yaml.
 package enum ProviderFile {

@@ -1,8 +1,8 @@
 // What `muster recover` says in any state of a node: a function of the facts. Each answer has its
 // section in the manual's page Recovery.
 
+import Basics
 import Membership
-import PlainText
 
 /// What was found, what would be lost, and the one command to type.
 package struct RecoveryGuide: Codable, Equatable, Sendable {

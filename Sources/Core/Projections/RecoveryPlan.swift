@@ -3,7 +3,6 @@
 
 import Basics
 package import Membership
-import PlainText
 
 /// What a node has, as it tells one that prepares a recovery.
 package struct NodeInventory: Codable, Equatable, Sendable {

@@ -1,7 +1,7 @@
 // What a rollout waits for, and where nodes run with flags of their own.
 
+import Basics
 package import Membership
-import PlainText
 
 /// A rollout beside what a node observes.
 package struct RolloutView: Sendable {

@@ -1,5 +1,5 @@
+import Basics
 package import Membership
-import PlainText
 
 /// All settings of a cluster: what `muster get -o json` prints.
 package struct SettingList: Encodable, Sendable {

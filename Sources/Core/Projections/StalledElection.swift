@@ -1,8 +1,8 @@
 // Why no leader is elected although nodes are in contact: some may have forgotten votes and
 // acknowledgements, and abstain.
 
+import Basics
 package import Membership
-import PlainText
 
 /// The nodes that abstain, and what prevents an election without them.
 package struct StalledElection: Hashable, Sendable {

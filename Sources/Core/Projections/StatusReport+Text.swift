@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension StatusReport {
   /// The answer when no agent runs.

@@ -2,7 +2,6 @@
 
 package import Basics
 package import Membership
-import PlainText
 
 /// What an operator needs to know before switching off a node.
 package struct VoteHandover: Hashable, Sendable {

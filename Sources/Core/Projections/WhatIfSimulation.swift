@@ -4,7 +4,6 @@
 
 import Basics
 package import Membership
-import PlainText
 
 /// A simulated state, what the leader observes in it, and the steps so far.
 package struct WhatIfSimulation {

@@ -1,7 +1,7 @@
 // How the events about the archive of objects look.
 
+import Basics
 import Membership
-import PlainText
 
 extension ArchiveEvent {
   var phrase: String {

@@ -1,9 +1,8 @@
 // Finds the first event that changes whether a condition holds. A binary search is exact only if
 // the condition changes once; a scan checks every index.
 
-import Basics
+package import Basics
 package import Membership
-package import PlainText
 
 /// The first event in a range that changes whether a condition holds.
 package struct Bisection: Sendable {

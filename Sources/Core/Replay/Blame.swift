@@ -1,9 +1,8 @@
 // For each current fact: which event set it, when, and who caused it. Each fact says where to find
 // the event.
 
-import Basics
+package import Basics
 import Membership
-package import PlainText
 
 /// A fact and the event that set it.
 package struct Blame: Sendable {

@@ -1,7 +1,6 @@
 // Parses dates and times of day in the forms that journalctl takes and prints.
 
 import Basics
-import PlainText
 
 /// A date, a time of day or both, in some time zone.
 package struct CalendarTime: Sendable {

@@ -1,9 +1,8 @@
 // One event with its causes, effects and changes, as `muster show` prints it.
 
-import Basics
+package import Basics
 import EventLog
 import Membership
-package import PlainText
 import Projections
 
 /// An event with what it changed, and the events that are linked to it.

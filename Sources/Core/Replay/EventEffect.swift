@@ -2,7 +2,6 @@
 
 import Basics
 package import Membership
-import PlainText
 import Projections
 
 extension RecordedEvent {

@@ -1,7 +1,7 @@
 // Checks the argument of `--type`.
 
+import Basics
 package import Membership
-import PlainText
 
 extension EventFilter {
   /// Returns the type with a name (`node.joined`), or all types of a kind (`node`).

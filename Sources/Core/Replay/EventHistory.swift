@@ -8,7 +8,7 @@ import Dispatch
 import EventLog
 package import Membership
 package import Raft
-import Schema
+import Replication
 import Synchronization
 
 /// An event that cannot be understood or contradicts earlier ones.

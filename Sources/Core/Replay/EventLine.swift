@@ -3,9 +3,8 @@
 // Keys are stable; ids and digests are in hex, times in RFC 3339. Nothing here is secret: tokens
 // appear only as the SHA-256 of their secrets.
 
-import Basics
+package import Basics
 package import Membership
-package import PlainText
 
 /// An event with its hash and a description of its effect.
 package struct EventLine: Sendable {

@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 /// Formats events as JSON lines, or as a table with fixed column widths, whose first line can be
 /// printed before the last one is known.

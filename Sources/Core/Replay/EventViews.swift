@@ -1,9 +1,8 @@
 // What each type of event looks like: its effect in words, its data for programs, and the earlier
 // events that led to it. Every switch is exhaustive, so a new type does not compile without them.
 
-import Basics
+package import Basics
 package import Membership
-package import PlainText
 
 extension EventPhraser {
   /// Returns what the event did, without its effect on the quorum.

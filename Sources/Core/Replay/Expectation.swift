@@ -1,8 +1,8 @@
 // A condition on a state, as typed by people: `ha.canLose>=1`, `nodes.n2.datastoreRole=voter`,
 // `leader.name!=n1`. A path without an operator checks that the fact exists.
 
+import Basics
 package import Membership
-import PlainText
 package import Projections
 
 /// A comparison of a fact with a value.

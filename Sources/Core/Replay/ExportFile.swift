@@ -11,10 +11,10 @@
 // of the header and the last chain hash. So every changed byte is detected, and the first wrong
 // index is known. Numbers are big-endian.
 
+import Basics
 import Crypto
 package import EventLog
 package import Membership
-import PlainText
 import Raft
 
 /// The header of an exported file.

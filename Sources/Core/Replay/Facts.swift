@@ -1,9 +1,8 @@
 // A state as a list of facts, each with a path and a value, for `diff`, `blame`, `bisect` and
 // `show`. Facts are sorted by path, so equal states have equal lists on every machine.
 
-import Basics
+package import Basics
 package import Membership
-package import PlainText
 package import Projections
 
 /// One fact about the cluster at some index.

@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension FailoverEvent {
   func phrase(in cluster: Cluster) -> String {

@@ -1,10 +1,9 @@
 // Compares two states by fact, and two histories by hash. Equal chain hashes at an index mean equal
 // logs up to there, so a binary search finds where two logs diverge.
 
-import Basics
+package import Basics
 import EventLog
 import Membership
-package import PlainText
 
 /// The difference between two moments.
 package struct HistoryDifference: Sendable {

@@ -4,7 +4,7 @@
 package import EventLog
 package import Membership
 package import Raft
-package import Schema
+package import Replication
 
 /// Committed entries, in order.
 package protocol HistorySource: Sendable {

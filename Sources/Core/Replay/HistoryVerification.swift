@@ -1,10 +1,9 @@
 // Checks a whole history: that no byte was changed, no event is missing, time never goes back, and
 // every event is understood and consistent with the earlier ones.
 
-import Basics
+package import Basics
 package import EventLog
 package import Membership
-package import PlainText
 import Raft
 
 /// The results of checking a whole history.

@@ -2,7 +2,6 @@
 
 package import Basics
 import Membership
-package import PlainText
 package import Projections
 
 /// The incidents of a period, with what the log cannot know about it.

@@ -2,7 +2,6 @@
 
 package import Basics
 import Membership
-package import PlainText
 package import Projections
 
 /// An incident with its steps.

@@ -4,7 +4,6 @@
 
 import Basics
 import Membership
-import PlainText
 import Raft
 
 /// What a history has that no export or bundle may have.

@@ -2,12 +2,11 @@
 // stores and with the state of the running node. Sources verify every hash as they read. The fold
 // is the one that nodes use, since a second, faster one might differ.
 
-import Basics
+package import Basics
 import EventLog
 package import Membership
-package import PlainText
 import Raft
-import Schema
+import Replication
 
 /// A history folded from its beginning.
 package struct Rebuild: Sendable {

@@ -7,7 +7,7 @@ package import Basics
 import EventLog
 import Membership
 import Raft
-import Schema
+import Replication
 
 /// Replaces parts of events, consistently over one history.
 package struct Redaction: Sendable {

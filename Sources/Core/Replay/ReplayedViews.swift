@@ -1,6 +1,5 @@
 package import Basics
 package import Membership
-import PlainText
 import Projections
 
 /// The views of a state as text, for `muster show` and support bundles.

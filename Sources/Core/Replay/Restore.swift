@@ -5,7 +5,7 @@ import Basics
 package import EventLog
 package import Membership
 package import Raft
-import Schema
+import Replication
 import Synchronization
 
 extension EventHistory {

@@ -2,7 +2,6 @@
 
 package import Basics
 package import Membership
-import PlainText
 
 /// A moment of history as it was typed.
 package enum Selector: Sendable {

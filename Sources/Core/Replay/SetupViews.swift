@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension Setting {
   /// `key=value`, or `no key`. Of a file it shows `sha256:` and twelve digits.

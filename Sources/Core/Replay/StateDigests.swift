@@ -4,8 +4,7 @@
 import Basics
 import Crypto
 package import Membership
-import PlainText
-import Schema
+import Replication
 
 /// The digests of the state at one index.
 package struct StateDigests: Hashable, Sendable {

@@ -5,7 +5,7 @@
 package import EventLog
 package import Membership
 import Raft
-import Schema
+import Replication
 
 /// The states that one log stores.
 ///

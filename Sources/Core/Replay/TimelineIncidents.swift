@@ -2,7 +2,6 @@
 
 package import Basics
 import Membership
-package import PlainText
 import Projections
 
 /// Keeps the incidents of a live page up to date.

@@ -6,10 +6,10 @@
 // Nothing is loaded from elsewhere: the page's content security policy allows only its own script
 // and style, by their hashes.
 
+package import Basics
 import Crypto
 import FoundationEssentials
 import Membership
-package import PlainText
 import Projections
 
 /// The page, ready to be written to a file or sent to a browser.

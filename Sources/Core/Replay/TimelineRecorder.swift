@@ -1,9 +1,8 @@
 // The data of the timeline page: a record for each event, with what it changed on the page. A file
 // holds all its records at once, a running agent streams them, and the page handles both alike.
 
-import Basics
+package import Basics
 package import Membership
-package import PlainText
 package import Projections
 
 /// Creates the records of consecutive events.

@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension Trouble {
   /// What is wrong, and since when.

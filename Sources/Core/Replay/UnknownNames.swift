@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension HistoryQueryError {
   /// Creates the error for a node that never existed.

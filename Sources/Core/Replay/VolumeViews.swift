@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 import Projections
 
 extension VolumeEvent {

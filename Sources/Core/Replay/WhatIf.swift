@@ -2,7 +2,6 @@
 
 package import Basics
 package import Membership
-package import PlainText
 package import Projections
 
 /// A change to simulate.
@@ -309,9 +308,9 @@ extension WhatIfChange {
     case .promote(let name): "\(name) becomes a control-plane node"
     case .demote(let name): "\(name) becomes a worker"
     case .fail(let names):
-      "\(PlainText.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
+      "\(Basics.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
     case .reboot(let names):
-      "\(PlainText.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
+      "\(Basics.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
         + (names.count == 1 ? "comes back" : "come back")
     case .maintenance(let name): "\(name) is away for maintenance and comes back"
     case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"

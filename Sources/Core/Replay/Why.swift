@@ -3,7 +3,6 @@
 
 package import Basics
 import Membership
-package import PlainText
 package import Projections
 
 /// The answer to `muster why`.

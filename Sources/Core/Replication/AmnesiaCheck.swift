@@ -17,7 +17,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 /// What identifies one start of a node to its peers when a link opens.
 package struct PeerGreeting: Hashable, Sendable {

@@ -7,7 +7,6 @@
 
 import Basics
 import Membership
-import Schema
 
 struct ClockOffsets: Sendable {
   /// Larger offsets mean that a clock is wrong.

@@ -7,7 +7,6 @@
 
 import Basics
 import Membership
-import Schema
 
 /// Where an answer goes.
 enum Origin: Sendable, Hashable {

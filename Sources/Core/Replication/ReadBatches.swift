@@ -6,7 +6,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 struct ReadBatches: Sendable {
   enum Purpose: Sendable {

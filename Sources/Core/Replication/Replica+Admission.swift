@@ -7,7 +7,6 @@
 import Basics
 package import Membership
 import Raft
-import Schema
 
 extension Replica {
   /// Reacts to a change of leader, term or role. A new leader folds its whole log into `tail`.

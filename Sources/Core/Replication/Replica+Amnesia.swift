@@ -3,7 +3,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 extension Replica {
   /// The caller id for this node's own requests; hosts never draw it.

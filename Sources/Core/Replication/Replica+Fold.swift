@@ -3,7 +3,6 @@
 import Basics
 package import Membership
 package import Raft
-import Schema
 
 extension Replica {
   /// Folds committed entries in order. An entry that does not fit the state halts this replica.

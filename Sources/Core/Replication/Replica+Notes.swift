@@ -5,7 +5,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 /// A note that the log does not have yet.
 struct PendingNote: Sendable {

@@ -4,7 +4,6 @@
 import Basics
 package import Membership
 import Raft
-import Schema
 
 extension Replica {
   /// How many events a node may lack, and still count as caught up.

@@ -5,7 +5,6 @@ import Basics
 import Membership
 package import Projections
 import Raft
-import Schema
 
 extension Replica {
   /// The observation as of the last input, with each node's last contact and lag.

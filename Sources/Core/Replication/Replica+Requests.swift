@@ -3,7 +3,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 extension Replica {
   /// Decides every idle request here if this node leads, else forwards it to the leader.

@@ -5,7 +5,6 @@ import Basics
 import Membership
 import Projections
 import Raft
-import Schema
 
 struct TroubleRecorder: Sendable {
   var contact: LeaderContact?
@@ -202,7 +201,7 @@ extension Replica {
       let silence = now.monotonic.elapsed(since: contact)
       let lastContact = now.wall - silence
       let down = cluster.setup.failover.outages[id]?.since
-      let isDown = down.map { lastContact <= $0 + LastContacts.interval * 2 } ?? false
+      let isDown = down.map { lastContact <= $0 + Outage.heartbeatInterval * 2 } ?? false
       guard isDown || silence >= options.livenessWindow, let worker = cluster.node(id),
         worker.isActive, !worker.isControlPlane, !worker.record.hasNoNodeKey
       else { return nil }

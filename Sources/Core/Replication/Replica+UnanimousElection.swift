@@ -4,7 +4,6 @@ import Basics
 import Membership
 package import Projections
 import Raft
-import Schema
 
 /// What a node without a leader knows of the nodes that could elect one.
 struct UnanimousElection: Sendable {

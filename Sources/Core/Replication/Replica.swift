@@ -12,7 +12,6 @@
 package import Basics
 package import Membership
 package import Raft
-package import Schema
 
 package struct Replica: Sendable {
   package struct Options: Sendable {

@@ -4,7 +4,6 @@ package import Basics
 package import Membership
 package import Projections
 package import Raft
-package import Schema
 
 /// The time that accompanies every input.
 package struct ClockReading: Sendable, Equatable {

@@ -12,7 +12,6 @@
 import Basics
 package import Membership
 import Raft
-import Schema
 
 struct RoleReconciler: Sendable {
   var observedLeadership = ObservedLeadership()

@@ -1,7 +1,6 @@
 // What a node's datastore needs from its host, and its options.
 
 package import Basics
-package import EtcdAPI
 package import Logging
 package import Raft
 package import Replication

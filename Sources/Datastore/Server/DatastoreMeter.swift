@@ -2,8 +2,6 @@
 
 import Basics
 import Datastore
-package import EtcdAPI
-import Monitoring
 import Raft
 import Replication
 import Synchronization

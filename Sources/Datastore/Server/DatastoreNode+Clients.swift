@@ -2,9 +2,6 @@
 
 import Basics
 package import Datastore
-import DatastoreStorage
-package import EtcdAPI
-import Monitoring
 import NIOCore
 import Raft
 import Replication

@@ -3,7 +3,6 @@
 
 import Basics
 import Datastore
-import DatastoreStorage
 import Logging
 import NIOCore
 import Raft

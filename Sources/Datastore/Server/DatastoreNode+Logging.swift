@@ -1,6 +1,5 @@
 // What the datastore's replica writes to the agent's log.
 
-import EtcdAPI
 import Logging
 import Raft
 import Replication

@@ -1,10 +1,7 @@
 // What operators see of a node's datastore.
 
-import Basics
+package import Basics
 import Datastore
-import DatastoreStorage
-import EtcdAPI
-package import Monitoring
 package import Raft
 package import Replication
 

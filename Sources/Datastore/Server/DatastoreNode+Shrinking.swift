@@ -2,7 +2,6 @@
 
 import Basics
 import Datastore
-import DatastoreStorage
 import Logging
 import NIOCore
 import Raft

@@ -6,8 +6,6 @@
 
 import Basics
 package import Datastore
-import DatastoreStorage
-package import EtcdAPI
 import Logging
 package import NIOCore
 import NIOPosix

@@ -1,8 +1,6 @@
 // Writes the log on a thread of its own, all that waits at once.
 
 import Basics
-import DatastoreStorage
-import Monitoring
 import NIOCore
 import Raft
 import Synchronization

@@ -3,7 +3,6 @@
 // Otherwise new records would pile up in memory.
 
 import Basics
-import DatastoreStorage
 
 /// The work on the records' file that is under way. It goes to their thread and comes back.
 struct RecordMaintenance: Sendable {

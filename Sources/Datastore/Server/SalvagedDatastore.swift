@@ -2,7 +2,6 @@
 
 import Basics
 package import Datastore
-import DatastoreStorage
 import Raft
 import Replication
 

@@ -9,7 +9,6 @@
 
 import Basics
 import Datastore
-import DatastoreStorage
 import Logging
 import NIOCore
 import NIOPosix

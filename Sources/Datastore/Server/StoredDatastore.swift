@@ -3,7 +3,6 @@
 
 package import Basics
 package import Datastore
-import DatastoreStorage
 package import Raft
 import Replication
 

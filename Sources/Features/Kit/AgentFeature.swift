@@ -1,8 +1,7 @@
-package import ControllerKit
 package import Logging
 package import Membership
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
+package import Rules
 
 /// One feature of the agent, with its routes, keepers and commands. Each has a target of its own,
 /// which knows the node only as a `NodeAccess`, and no other feature.

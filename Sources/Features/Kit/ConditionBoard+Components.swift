@@ -1,5 +1,5 @@
-package import AgentAPI
 import Basics
+package import NodeKit
 import Platform
 package import Projections
 

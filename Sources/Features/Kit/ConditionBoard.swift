@@ -1,6 +1,5 @@
 import Basics
 package import Membership
-import PlainText
 package import Platform
 package import Projections
 

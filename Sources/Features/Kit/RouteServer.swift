@@ -1,6 +1,6 @@
-package import AgentAPI
 package import Basics
 import Membership
+package import NodeKit
 
 /// Serves the routes of features. It checks a route's access before it calls the handler.
 package protocol RouteServer {

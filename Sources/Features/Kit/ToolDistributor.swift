@@ -1,9 +1,8 @@
-import AgentAPI
 import Basics
-package import Distribution
+package import Kubernetes
 import Logging
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 package import Projections
 

@@ -1,7 +1,7 @@
-package import KubernetesObjects
+package import Basics
 import Membership
-package import PlainText
 import Platform
+package import Rules
 
 /// Carries requests to an API server. Tests replace it with `FakeAPIServer`.
 package protocol APITransport: Sendable {

@@ -1,8 +1,8 @@
 // The single requests of commands. They need no controller, since a person waits for the outcome.
 
 import Basics
-import KubernetesObjects
 package import Membership
+import Rules
 
 extension KubernetesClient {
   /// How many Secrets a page has, and how many are written at a time.

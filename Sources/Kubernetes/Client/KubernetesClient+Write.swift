@@ -1,6 +1,6 @@
-package import KubernetesObjects
-package import PlainText
+package import Basics
 import Platform
+package import Rules
 
 extension KubernetesClient {
   /// How often `update` reads an object that others keep changing.

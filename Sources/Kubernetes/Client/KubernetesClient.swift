@@ -1,8 +1,7 @@
 import Basics
-package import KubernetesObjects
 import Membership
-import PlainText
 import Platform
+package import Rules
 
 /// Reads, watches and writes objects. Commands call it; what lasts is a `Controller`.
 package struct KubernetesClient: Sendable {

@@ -1,7 +1,7 @@
 // Reads the pages of a list and the lines of a watch. An object that cannot be read fails alone.
 
-import KubernetesObjects
 import Platform
+import Rules
 
 /// The fields by which an object is named, watched and deleted.
 private struct Identity: Decodable {

@@ -1,6 +1,6 @@
 import Basics
-package import KubernetesObjects
 package import Platform
+package import Rules
 import Synchronization
 
 /// A node's copy of the objects that its subscribers ask for. Each query has one watch, however

@@ -1,7 +1,7 @@
 package import Basics
-package import Certificates
 package import Membership
 import Platform
+package import Transport
 
 /// A certificate that a node has for its components.
 package enum CertificateKind: String, CaseIterable, Sendable {

@@ -2,7 +2,7 @@
 
 package import NIOCore
 import NIOPosix
-import Probes
+import PodNetwork
 
 /// One question to a DNS server.
 package enum ClusterDNS {

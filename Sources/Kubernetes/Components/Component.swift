@@ -2,8 +2,7 @@ package import Basics
 import FoundationEssentials
 import Membership
 import NIOCore
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 
 /// The node on which components run.
 package struct ComponentNode: Sendable {

@@ -1,5 +1,5 @@
 import Membership
-import NodeFiles
+import NodeKit
 
 /// A file that muster makes for components.
 enum ComponentFile: Hashable, Sendable {

@@ -1,15 +1,13 @@
 // Makes the files that a component reads, and renews its certificates. Files that are right stay as
 // they are, since a component restarts when one of them changes.
 
-import AgentAPI
 package import Basics
-import Certificates
 import Crypto
 import FoundationEssentials
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
+import Transport
 
 /// The files of one component.
 struct ComponentFiles: Sendable {

@@ -3,9 +3,8 @@
 
 import Basics
 import Membership
-import NodeOptions
+import NodeKit
 import Platform
-import YAML
 
 /// Flags in their order. A name may occur several times.
 struct ComponentFlags: Codable, Equatable, Sendable, ExpressibleByDictionaryLiteral {

@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 
 extension ComponentPlan {
   /// Returns why the node's own flags would break it; nil if they would not.

@@ -4,11 +4,9 @@
 
 import Basics
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import PodNetwork
-import Proxy
+import Transport
 
 /// How one component is run.
 struct ComponentPlan: Sendable {

@@ -1,16 +1,12 @@
-import AgentAPI
 import AsyncHTTPClient
 import Basics
 import Membership
 import NIOCore
 import NIOHTTP1
 import NIOSSL
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
-import Probes
-import Proxy
+import PodNetwork
 import Transport
 
 /// Looks at the components and at their machine, and changes nothing.

@@ -1,5 +1,5 @@
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// `components/state.json`: what a node remembers about its components.

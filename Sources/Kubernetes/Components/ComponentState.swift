@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 import Platform
 
 /// Something that an operator has to know about a component.

@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 import Platform
 
 /// The transient unit of systemd in which a component runs.

@@ -1,10 +1,10 @@
 // The container runtime of a node: muster's own containerd, or the machine's.
 
+import Basics
 import FoundationEssentials
 import Glibc
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 package import PodNetwork
 

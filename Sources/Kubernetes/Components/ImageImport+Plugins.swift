@@ -2,7 +2,7 @@
 
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import PodNetwork
 

@@ -1,7 +1,6 @@
 package import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// Imports image tarballs into a container runtime: the pause image, those in `images/`, and the

@@ -1,4 +1,4 @@
-package import NodeFiles
+package import NodeKit
 import Platform
 import PodNetwork
 

@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 import Platform
 
 /// What a plan needs to know about its machine.

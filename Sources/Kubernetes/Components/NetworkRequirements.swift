@@ -1,6 +1,6 @@
 import Basics
 package import Membership
-import NodeFiles
+import NodeKit
 import Platform
 package import PodNetwork
 

@@ -2,7 +2,7 @@
 // needs no running containerd, and touches only what this node has brought.
 
 import Glibc
-package import NodeFiles
+package import NodeKit
 import Platform
 import PodNetwork
 

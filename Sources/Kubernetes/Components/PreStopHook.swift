@@ -1,6 +1,6 @@
-import KubernetesObjects
-import PlainText
+import Basics
 import Platform
+import Rules
 
 /// A container's `preStop` hook, run without the kubelet.
 struct PreStopHook {

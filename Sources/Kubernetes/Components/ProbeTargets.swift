@@ -1,8 +1,7 @@
 package import Basics
 import Membership
 import Platform
-import PodNetwork
-package import Probes
+package import PodNetwork
 
 /// What the probes of a node can try at one moment.
 package struct ProbeTargets: Sendable {

@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 import Platform
 
 /// A directory with the programs of one release of Kubernetes.

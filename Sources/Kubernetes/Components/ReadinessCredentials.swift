@@ -1,5 +1,4 @@
-import Certificates
-package import NodeFiles
+package import NodeKit
 package import Transport
 
 extension DataDirectory {

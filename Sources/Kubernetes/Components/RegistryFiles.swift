@@ -1,7 +1,7 @@
+import Basics
 import FoundationEssentials
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// What muster's containerd is told about registries: their mirrors, CAs and passwords.

@@ -1,9 +1,9 @@
 // Where containerd has its data, its state and its socket. With another place, it forgets its
 // containers while they run, and the kubelet starts each pod a second time.
 
+import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// Keeps the operator's flags and drop-ins from moving containerd.

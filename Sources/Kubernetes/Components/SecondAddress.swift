@@ -1,6 +1,6 @@
 import Basics
 import Membership
-import NodeOptions
+import NodeKit
 
 /// A Node's address of the other family, in a cluster with dual stack.
 ///

@@ -5,7 +5,6 @@
 // open connections to one that only lacks its datastore.
 
 import Platform
-package import Proxy
 package import Transport
 
 /// What to do about an outage that the proxy observes.

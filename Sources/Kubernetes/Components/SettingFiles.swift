@@ -2,8 +2,7 @@ package import Basics
 import Crypto
 import FoundationEssentials
 package import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 package import Platform
 
 /// The files that settings name, each under its digest. A control-plane node keeps all that it ever

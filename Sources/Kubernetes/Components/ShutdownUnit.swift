@@ -1,5 +1,5 @@
-import NodeFiles
-import PlainText
+import Basics
+import NodeKit
 import Platform
 
 /// The transient unit of systemd that ends the pods when the machine shuts down. It stops before

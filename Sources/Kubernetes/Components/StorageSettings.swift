@@ -1,6 +1,6 @@
 import Basics
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// What another API server needs to read the objects that this node's has stored, now or earlier.

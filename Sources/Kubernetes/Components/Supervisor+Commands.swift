@@ -1,11 +1,9 @@
 // Carries out `muster kubernetes start`, `stop`, `restart` and `upgrade`.
 
-package import AgentAPI
 import Basics
 import Logging
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 
 extension Supervisor {

@@ -2,7 +2,7 @@
 
 package import Logging
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 extension Supervisor {

@@ -3,7 +3,7 @@
 import Basics
 import Logging
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 extension Supervisor {

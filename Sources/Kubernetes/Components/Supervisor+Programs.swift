@@ -3,8 +3,7 @@
 import Basics
 import Logging
 package import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// The directories from which the components of a node run.

@@ -3,7 +3,6 @@
 import Basics
 import Logging
 import Membership
-import PlainText
 import Platform
 
 extension Supervisor {

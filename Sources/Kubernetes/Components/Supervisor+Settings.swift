@@ -1,8 +1,8 @@
 // The cluster's settings on this node, and its turns in a rollout.
 
-package import AgentAPI
 import Basics
 package import Membership
+package import NodeKit
 import Platform
 import PodNetwork
 

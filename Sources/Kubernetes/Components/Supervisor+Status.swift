@@ -1,9 +1,8 @@
 // Describes the components to commands and services.
 
-package import AgentAPI
 import Basics
 package import Membership
-import PlainText
+package import NodeKit
 import Platform
 
 extension Supervisor {

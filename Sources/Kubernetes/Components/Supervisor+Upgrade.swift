@@ -1,10 +1,10 @@
 // Runs the programs of another directory. The records name that directory only once its programs
 // work, so the old ones run after a crash.
 
-import AgentAPI
 import Basics
 import Logging
 import Membership
+import NodeKit
 import Platform
 
 extension Supervisor {

@@ -1,8 +1,8 @@
 // How a command waits for the rounds.
 
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 import Platform
 
 extension Supervisor {

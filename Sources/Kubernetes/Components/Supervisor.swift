@@ -8,8 +8,7 @@ import Basics
 package import Logging
 import Membership
 package import NIOCore
-import NodeFiles
-import PlainText
+import NodeKit
 package import Platform
 
 /// Runs the components of one node in one cluster.

@@ -2,11 +2,11 @@
 // else as a process group of its own. No file names it. Its environment says whose it is and what
 // it was started with, so the next agent finds it whenever the last one died.
 
+import Basics
 import FoundationEssentials
 import Glibc
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// Starts and finds the components of one data directory.

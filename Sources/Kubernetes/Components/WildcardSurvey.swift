@@ -4,7 +4,6 @@
 
 import Basics
 import Membership
-import PlainText
 import Platform
 
 /// What the machine's name servers have said about its search domains.

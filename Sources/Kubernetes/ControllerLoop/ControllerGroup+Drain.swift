@@ -1,8 +1,6 @@
 import Basics
-package import ControllerKit
-import KubernetesClient
-package import NodeControllers
 import Platform
+package import Rules
 
 /// How far a drain came.
 package enum DrainOutcome: Equatable, Sendable {

@@ -1,8 +1,6 @@
 import Basics
-package import ControllerKit
-import KubernetesClient
-package import NodeControllers
 import Platform
+package import Rules
 
 extension ControllerGroup {
   /// Runs a withdrawal until it has finished, or has used its time.

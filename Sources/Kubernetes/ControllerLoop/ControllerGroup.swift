@@ -1,10 +1,9 @@
-package import ControllerKit
-package import KubernetesClient
+import Basics
 package import Logging
 import Membership
-import PlainText
 package import Platform
 package import Projections
+package import Rules
 
 /// The controllers of a control-plane node, with the cache that they share.
 package struct ControllerGroup: NodeService {

@@ -1,7 +1,6 @@
-package import ControllerKit
 package import Membership
 package import Platform
-package import Replication
+package import Rules
 
 /// What a `ControllerLoop` needs from its node, beside Kubernetes.
 package protocol ControllerHost: Sendable {

@@ -1,10 +1,8 @@
 import Basics
-package import ControllerKit
-package import KubernetesClient
-import KubernetesObjects
 package import Logging
 package import Platform
 import Projections
+package import Rules
 
 /// Runs one controller: wakes when the log, the leader or an object changes, has a majority confirm
 /// the log before any change, and carries changes out side by side. `Reconciliation` decides.

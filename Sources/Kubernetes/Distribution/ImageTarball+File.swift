@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 import Platform
 
 extension ImageTarball {

@@ -1,6 +1,5 @@
 import Basics
 package import Membership
-import PlainText
 import Platform
 
 /// What a tar file of `docker save`, or one in the OCI layout, has in it.

@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 import Platform
 
 /// The apt repository that `install.sh` has added to this machine. apt verifies its files.

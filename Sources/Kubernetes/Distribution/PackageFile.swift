@@ -1,7 +1,6 @@
 import Basics
 import Glibc
 package import Membership
-import PlainText
 import Platform
 
 /// A Debian package or a tar file of muster, as an operator has named it.

@@ -3,7 +3,7 @@
 import Basics
 import Glibc
 package import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 

@@ -5,7 +5,7 @@
 
 import Basics
 import Glibc
-import NodeFiles
+import NodeKit
 import Platform
 
 extension ProgramSource {

@@ -3,8 +3,7 @@
 import Basics
 import Glibc
 package import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
 

@@ -2,7 +2,7 @@ package import Basics
 import FoundationEssentials
 import Glibc
 package import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 extension ProgramStore {

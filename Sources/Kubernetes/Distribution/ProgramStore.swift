@@ -5,7 +5,7 @@
 import Basics
 import Glibc
 package import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// How far a fetch is.

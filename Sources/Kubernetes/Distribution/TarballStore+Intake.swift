@@ -3,7 +3,7 @@
 import Basics
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 extension TarballStore {

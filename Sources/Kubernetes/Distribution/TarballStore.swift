@@ -1,7 +1,7 @@
 package import Basics
 import Glibc
 package import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// The `Tarball`s on one node, each under its digest. What has that name is whole.

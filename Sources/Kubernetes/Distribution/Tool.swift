@@ -1,6 +1,6 @@
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 package import Projections
 

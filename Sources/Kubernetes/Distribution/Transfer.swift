@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 import Platform
 
 /// How one attempt to get a file has ended.

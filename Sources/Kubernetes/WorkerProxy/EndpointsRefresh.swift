@@ -3,7 +3,6 @@
 // servers are asked, too: if all were replaced while this machine was cut off, any one that is left
 // names the new ones. Without a list that names a server, nothing changes.
 
-import AgentAPI
 import AsyncHTTPClient
 import Basics
 import FoundationEssentials
@@ -12,7 +11,7 @@ import Membership
 import NIOCore
 import NIOFoundationEssentialsCompat
 import NIOHTTP1
-import NodeFiles
+import NodeKit
 import Platform
 import Transport
 

@@ -5,11 +5,9 @@ import Basics
 import FoundationEssentials
 import Membership
 import NIOSSL
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import Transport
-import YAML
 
 /// A kubeconfig's current context.
 struct Kubeconfig {

@@ -4,9 +4,8 @@
 
 package import Basics
 import Membership
-import NodeOptions
+import NodeKit
 package import Platform
-import YAML
 
 /// Reads the API servers of a provider.yaml.
 package enum ProviderReader {

@@ -4,9 +4,8 @@
 package import Basics
 import Glibc
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
-import YAML
 
 /// Reads and writes the files of a worker's proxy.
 package struct ProviderStore {

@@ -4,8 +4,8 @@
 
 import Basics
 import Membership
+import Platform
 import Projections
-import YAML
 
 /// Creates the new text of provider.yaml.
 enum ProviderWriter {

@@ -3,11 +3,8 @@
 
 import Basics
 import Membership
-package import NodeFiles
-import NodeOptions
-import PlainText
+package import NodeKit
 package import Platform
-import YAML
 
 /// The flags of a worker's proxy.
 package struct ProxyArguments: Equatable, Sendable {

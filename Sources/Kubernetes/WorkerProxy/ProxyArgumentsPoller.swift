@@ -1,6 +1,6 @@
 import Basics
 package import Logging
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// Follows args/apiserver-proxy. Like `ProviderFilePoller`, it reads a change only when the file

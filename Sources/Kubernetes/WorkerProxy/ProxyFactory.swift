@@ -4,7 +4,6 @@
 package import Logging
 package import NIOCore
 import Platform
-package import Proxy
 package import Transport
 
 package enum ProxyFactory {

@@ -2,7 +2,6 @@
 // MicroK8s's. With a kubeconfig it keeps the list of servers in that file up to date. Without one
 // it only reads the file.
 
-import AgentAPI
 import AsyncHTTPClient
 import Basics
 import FoundationEssentials
@@ -10,13 +9,10 @@ import Logging
 import Membership
 import NIOCore
 import NIOPosix
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
-import Proxy
 import Transport
 import UnixSignals
-import YAML
 
 /// Runs `muster apiserver-proxy`.
 package struct StandaloneProxy: Sendable {

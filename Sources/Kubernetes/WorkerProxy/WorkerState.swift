@@ -1,10 +1,9 @@
 // The control plane as a worker stores it, with former nodes: if all servers were replaced one by
 // one while a worker was cut off, any former one that is still a member names the new ones.
 
-package import AgentAPI
 import Basics
 import Membership
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// `worker.json`: the last list, and the servers of earlier lists.

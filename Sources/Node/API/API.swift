@@ -4,7 +4,6 @@
 
 package import Membership
 import NIOHTTP1
-package import NodeOptions
 package import Projections
 
 /// The routes of the admin socket and the cluster port.

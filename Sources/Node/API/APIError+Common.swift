@@ -1,6 +1,5 @@
 import Basics
 import Membership
-package import NodeFiles
 package import Platform
 
 extension APIError {

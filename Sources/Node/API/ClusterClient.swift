@@ -6,16 +6,14 @@
 
 package import AsyncHTTPClient
 package import Basics
-package import Certificates
 import FoundationEssentials
 package import Membership
 package import NIOCore
 import NIOFoundationEssentialsCompat
 import NIOHTTP1
-import PlainText
 package import Platform
 import Synchronization
-import Transport
+package import Transport
 
 /// Another node's cluster port, and the key that it must prove there.
 package struct NodeAddress: Sendable {

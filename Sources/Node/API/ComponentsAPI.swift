@@ -1,7 +1,7 @@
 // JSON types about the Kubernetes components that muster runs.
 
+import Basics
 import Membership
-import PlainText
 package import Projections
 
 /// `GET /v1/kubernetes` on the local socket, and what `muster kubernetes status -o json` prints.

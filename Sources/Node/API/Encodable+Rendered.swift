@@ -1,5 +1,4 @@
 import Platform
-import YAML
 
 extension Encodable {
   /// Returns the value as `-o yaml` or `-o json` prints it.

@@ -1,7 +1,6 @@
 package import Basics
 import Crypto
 import Membership
-import PlainText
 
 /// Lets a machine verify a server by the secret of an invitation alone, which was agreed on before
 /// the server had a certificate. The secret itself is sent only once the certificate is verified.

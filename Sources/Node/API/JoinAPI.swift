@@ -3,7 +3,6 @@
 
 package import Basics
 package import Membership
-import NodeFiles
 
 /// `POST /v1/join` on the cluster port: a node asks to become a member. Its key is the one of its
 /// TLS client certificate.

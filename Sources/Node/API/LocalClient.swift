@@ -8,7 +8,6 @@ package import Membership
 import NIOCore
 import NIOFoundationEssentialsCompat
 import NIOHTTP1
-package import NodeFiles
 import Platform
 import Synchronization
 

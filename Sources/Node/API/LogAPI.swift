@@ -1,8 +1,7 @@
 // The answers about a node's log: how far it is applied, and what its replica holds.
 
-package import EventHistory
-import NodeOptions
 package import Projections
+package import Replay
 
 /// The answer to `GET /v1/log`: how far a node's log is applied.
 package struct LogPosition: Codable, Sendable {

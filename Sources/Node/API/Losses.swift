@@ -1,5 +1,4 @@
 import Basics
-import PlainText
 package import Platform
 
 /// What a command would lose. It is refused unless a flag accepts that.

@@ -4,9 +4,9 @@
 // other events cost nothing.
 
 package import Basics
-import Certificates
 package import Membership
-package import Schema
+package import Replication
+import Transport
 
 package struct MemberDirectory: Sendable {
   package struct Entry: Sendable, Equatable {

@@ -3,7 +3,6 @@
 
 package import Basics
 import Membership
-package import NodeFiles
 import Platform
 package import Projections
 

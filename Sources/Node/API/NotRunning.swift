@@ -1,7 +1,6 @@
 // What commands say when no agent answers: why none does, and what to type next.
 
 import Glibc
-package import NodeFiles
 import Platform
 
 /// No agent listens on the admin socket.

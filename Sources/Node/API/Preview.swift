@@ -1,9 +1,9 @@
 // The expected effect of a command, shown before it runs.
 
 package import Basics
-package import EventHistory
 package import Membership
 import Platform
+package import Replay
 
 /// The answer to `GET /v1/what-if?format=json`.
 package struct Preview: Codable, Sendable {

@@ -1,6 +1,6 @@
 package import Basics
-package import Certificates
 import Membership
+package import Transport
 
 /// Tells a worker the control plane, of which it may know no node any more. It still has the
 /// certificate of the Kubernetes CA, whose key only control-plane nodes get.

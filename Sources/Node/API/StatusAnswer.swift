@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 package import Projections
 
 /// What `muster status` prints as JSON or YAML, and the answer to `GET /v1/status?format=json`. Its

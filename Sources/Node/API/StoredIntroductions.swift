@@ -3,10 +3,8 @@
 
 import Basics
 package import Membership
-package import NodeFiles
-import PlainText
 package import Platform
-package import Schema
+package import Replication
 
 /// `identity/introductions.json`: a part of the join's answer, kept for as long as the node is a
 /// member. A control-plane node keeps `members` current, to find the others if it loses its log.

@@ -6,13 +6,11 @@
 // That is the node whose disk the history came from.
 
 package import Basics
-package import Certificates
-package import EventHistory
 package import EventLog
 package import Membership
-package import NodeFiles
-import PlainText
 package import Platform
+package import Replay
+package import Transport
 
 /// `identity/succession.json`, on the first node of a cluster that succeeds another one.
 package struct Succession: Codable, Sendable {

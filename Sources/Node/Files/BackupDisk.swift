@@ -1,9 +1,9 @@
 // Notices a directory whose disk is not mounted. A backup would go to the disk below it, which is
 // usually the one that the backup is to outlive.
 
+import Basics
 import FoundationEssentials
 import Membership
-import PlainText
 package import Platform
 
 /// The disk of the directory that takes a backup.

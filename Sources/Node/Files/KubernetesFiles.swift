@@ -3,13 +3,12 @@
 // with the answer to its join.
 
 package import Basics
-package import Certificates
 import FoundationEssentials
 package import HummingbirdTLS
 import Membership
 import NIOCore
 package import Platform
-import Transport
+package import Transport
 
 package struct KubernetesFiles: Sendable {
   let directory: DataDirectory

@@ -1,6 +1,6 @@
 // Examines the files of the Kubernetes datastore. They have pages of LMDB as well.
 
-import DatastoreStorage
+import DatastoreServer
 package import Platform
 
 extension LogExamination {

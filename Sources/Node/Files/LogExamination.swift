@@ -12,7 +12,6 @@ import Basics
 import EventLog
 import Glibc
 import Membership
-import PlainText
 package import Platform
 import Raft
 

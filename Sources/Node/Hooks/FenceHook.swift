@@ -4,8 +4,6 @@
 import Basics
 import Glibc
 package import Membership
-package import NodeFiles
-import PlainText
 import Platform
 package import Projections
 

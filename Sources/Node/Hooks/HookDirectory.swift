@@ -6,7 +6,6 @@
 
 import FoundationEssentials
 import Glibc
-package import NodeFiles
 import Platform
 
 package struct HookDirectory: Sendable {

@@ -1,10 +1,8 @@
 // The progress of this node's hooks, in one small file that is replaced atomically. After a crash
 // at any time, the hooks of each event run at least once and in order.
 
-package import AgentAPI
 package import Basics
 import Membership
-package import NodeFiles
 package import Platform
 
 /// `hooks.json`.

@@ -1,9 +1,8 @@
 // Reads the triggers for a node's hooks from its log, by index.
 
-package import AgentAPI
-import EventHistory
 package import EventLog
 import Membership
+import Replay
 
 /// Keeps the states around the last event, so that reading on does not replay earlier events.
 struct HookReader {

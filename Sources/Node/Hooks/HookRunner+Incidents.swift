@@ -3,9 +3,8 @@
 // a failure holds up no other hook.
 
 import Basics
-package import Notifications
-import PlainText
 import Platform
+package import Rules
 import Synchronization
 
 /// A message for the hook `incident`, and how far it has got.

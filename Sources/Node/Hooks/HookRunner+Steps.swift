@@ -1,11 +1,9 @@
 // The main loop of the hooks: finds the next trigger, runs its programs and records the results.
 
-import AgentAPI
 import Basics
 import FoundationEssentials
 import Logging
 import Membership
-import NodeFiles
 import Platform
 import Synchronization
 

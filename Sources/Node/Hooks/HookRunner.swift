@@ -11,12 +11,9 @@
 // Without hooks.d, nothing is read or stored. Once the directory is created, hooks start with the
 // next event.
 
-package import AgentAPI
 import Basics
 package import Logging
 import Membership
-import NodeFiles
-package import NodeOptions
 import Platform
 import Synchronization
 

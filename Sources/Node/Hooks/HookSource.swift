@@ -1,6 +1,5 @@
 // What the hooks need of the node that they follow.
 
-package import AgentAPI
 package import EventLog
 package import Membership
 package import Projections

@@ -1,13 +1,10 @@
 // The input of hooks: a JSON object. It is created when the trigger occurs and stored as text, so
 // that late and repeated runs receive the same input.
 
-import AgentAPI
-import Basics
-import EventHistory
+package import Basics
 package import Membership
-package import NodeFiles
-package import PlainText
 package import Projections
+import Replay
 
 /// The kinds of triggers.
 package enum HookName: String, Codable, CaseIterable, Sendable {

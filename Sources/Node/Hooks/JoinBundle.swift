@@ -6,13 +6,11 @@
 // files and files that change meanwhile are refused by name, so that no node becomes a member with
 // incomplete files.
 
-package import AgentAPI
 package import Basics
 import Crypto
 import FoundationEssentials
 import Glibc
 package import Membership
-package import NodeFiles
 package import Platform
 
 package struct JoinBundle: Sendable {

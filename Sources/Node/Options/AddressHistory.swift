@@ -3,7 +3,6 @@
 
 package import Basics
 import Membership
-package import NodeFiles
 import Platform
 
 /// `addresses.json`: what a node has seen of its machine's addresses, if nobody chose its own.

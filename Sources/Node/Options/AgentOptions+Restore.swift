@@ -2,8 +2,6 @@
 
 import Basics
 import Membership
-package import NodeFiles
-import PlainText
 import Platform
 
 extension String {

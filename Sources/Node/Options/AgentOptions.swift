@@ -3,8 +3,6 @@
 import Basics
 import FoundationEssentials
 import Membership
-package import NodeFiles
-import PlainText
 import Platform
 
 /// Options as given by flags or environment; nil if not given. `OptionDefinition` describes them.

@@ -3,7 +3,6 @@
 package import Basics
 import Glibc
 package import Membership
-package import NodeFiles
 
 /// The resolved options from flags, environment and `agent.yaml`.
 package struct AgentSettings: Sendable {

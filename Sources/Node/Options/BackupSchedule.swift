@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 package import Platform
 
 /// When an agent takes backups, and where it keeps them.

@@ -2,7 +2,6 @@
 
 package import Basics
 import Membership
-import PlainText
 package import Platform
 
 /// An address for clients of the datastore, from `--datastore-api`.

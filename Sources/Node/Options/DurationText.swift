@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import PlainText
 package import Platform
 
 /// Parses durations, independently of the locale. Accepts only ASCII digits.

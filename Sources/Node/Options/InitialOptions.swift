@@ -3,8 +3,6 @@
 
 import Basics
 package import Membership
-package import NodeFiles
-import PlainText
 import Platform
 
 /// A name, an address and ranges from the command line, beside what the node has already.

@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 package import Platform
 
 /// The labels and taints with which a node's kubelet registers its Node.

@@ -2,7 +2,6 @@
 // variable, its key in agent.yaml and its line in `agent-options`.
 
 import Basics
-import NodeFiles
 
 /// One option of the agent.
 package struct OptionDefinition: Sendable {

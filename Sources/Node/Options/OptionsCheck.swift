@@ -2,12 +2,10 @@
 // functions as the agent's start, so they refuse the same files.
 
 import Basics
-import EventHistory
 import EventLog
 package import Membership
-package import NodeFiles
-import PlainText
 import Platform
+import Replay
 
 extension AgentOptions {
   /// Throws what the start of an agent would throw for these merged options. A missing address is

@@ -3,11 +3,9 @@
 // `doctor` report it.
 
 package import Basics
-import EventHistory
 import Membership
-import PlainText
 package import Platform
-package import YAML
+import Replay
 
 extension AgentOptions {
   private static let names = OptionDefinition.all.map(\.name).sorted()

@@ -1,8 +1,7 @@
 // The answer of `agent-options`.
 
+import Basics
 package import Membership
-package import NodeFiles
-import PlainText
 import Projections
 
 /// An agent's options, each with its origin.

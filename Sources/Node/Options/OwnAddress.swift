@@ -2,13 +2,12 @@
 // have it yet: at boot, the network may come up after the agent.
 
 import Basics
-import EventHistory
 import EventLog
 package import Logging
 import Membership
 import NIOCore
-package import NodeFiles
 import Platform
+import Replay
 
 /// This machine has no usable address, or not the one that the node needs.
 package struct MissingAddress: Error, CustomStringConvertible {

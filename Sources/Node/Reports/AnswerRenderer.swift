@@ -1,6 +1,5 @@
 // The output formats of a cluster's state.
 
-package import AgentAPI
 import Basics
 import Membership
 import Platform

@@ -1,4 +1,3 @@
-import AgentAPI
 package import Projections
 
 extension DatastoreAnswer {

@@ -1,9 +1,8 @@
 // Judges the datastore by what the control-plane nodes say about it. A node that is away causes no
 // problem here: the membership reports it.
 
-package import AgentAPI
+import Basics
 package import Membership
-import PlainText
 package import Projections
 
 /// The answers of the control-plane nodes about the datastore, at one moment.

@@ -3,7 +3,7 @@
 package import Basics
 package import EventLog
 package import Membership
-import Schema
+import Replication
 
 extension EventLog {
   /// Returns when members were last promoted or demoted. A member whose event cannot be read is

@@ -1,11 +1,10 @@
 // `muster status` for a moment in the past, and what a running agent adds to the history: it knows
 // of the time after the last event.
 
-import AgentAPI
 import Basics
-package import EventHistory
 package import Membership
 package import Projections
+package import Replay
 
 extension HistoryReader {
   /// Returns the text of `status` for a moment.

@@ -1,15 +1,13 @@
 // The command line's access to history: the log on this machine's disk, with or without a running
 // agent, or an exported file. A running agent is only asked how far its log is applied.
 
-package import AgentAPI
 package import Basics
-package import EventHistory
 package import EventLog
 import FoundationEssentials
 package import Membership
-package import NodeFiles
 package import Platform
 package import Projections
+package import Replay
 import Synchronization
 
 /// A history that one command has opened.

@@ -1,7 +1,6 @@
 // `muster status` and `muster nodes` for the present: the agent answers with a value, and the
 // command renders it.
 
-package import AgentAPI
 import Platform
 package import Projections
 

@@ -1,13 +1,11 @@
 // Follows the log of the local node as it grows, through restarts of the agent. A recovery or a
 // repair replaces the log's files, and a recovery may also drop the newest events.
 
-import AgentAPI
 import Basics
-package import EventHistory
 import EventLog
 import Membership
-package import NodeFiles
 package import Platform
+package import Replay
 
 /// Hands out the new events of a node's log.
 package struct LogFollower {

@@ -1,11 +1,10 @@
 // `muster status -o yaml`. Scripts for MicroK8s search it for lines such as `enabled: True`, which
 // libyaml would spell and indent otherwise. libyaml writes all other keys.
 
-import AgentAPI
+import Basics
 import Membership
-import PlainText
+import Platform
 import Projections
-import YAML
 
 extension StatusAnswer {
   /// Returns the answer as YAML, with every key of its JSON.

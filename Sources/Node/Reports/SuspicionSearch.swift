@@ -5,7 +5,7 @@ import Basics
 package import EventLog
 package import Membership
 package import Projections
-import Schema
+import Replication
 
 extension Suspicion {
   /// Returns the events behind all suspicions in a state, except those that cannot be found.

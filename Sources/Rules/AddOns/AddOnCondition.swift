@@ -1,5 +1,4 @@
 import Basics
-package import ControllerKit
 import Membership
 package import Projections
 

@@ -1,5 +1,3 @@
-package import ControllerKit
-
 /// The controllers of DNS, NetworkPolicies and metrics-server.
 package let addOnControllers: [any Controller] = [
   DNSController(),

@@ -1,5 +1,3 @@
-import ControllerKit
-
 /// What the controllers of add-ons need from their machine.
 package enum AddOnErrand: Errand {
   case readKubeletCA

@@ -1,7 +1,5 @@
-package import ControllerKit
-package import KubernetesObjects
+package import Basics
 import Membership
-package import PlainText
 package import Projections
 
 /// The objects of an add-on that runs as pods in `kube-system`.

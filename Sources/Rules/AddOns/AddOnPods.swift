@@ -1,7 +1,5 @@
-package import ControllerKit
-package import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// How far the pods of an add-on follow its DaemonSet.

@@ -1,7 +1,5 @@
-package import ControllerKit
-package import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// Runs metrics-server on every control-plane node, so that one is left while there is an API.

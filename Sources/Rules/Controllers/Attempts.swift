@@ -1,5 +1,4 @@
 import Basics
-import KubernetesObjects
 import Projections
 
 /// The attempts at one change, since passes began to ask for it.

@@ -1,7 +1,5 @@
 package import Basics
-package import KubernetesObjects
 package import Membership
-import PlainText
 package import Projections
 
 /// One look of a controller at the cluster: what it reads, and what it wants.

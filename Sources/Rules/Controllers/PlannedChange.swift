@@ -1,6 +1,5 @@
-package import KubernetesObjects
+import Basics
 package import Membership
-import PlainText
 package import Projections
 
 /// Something that a controller wants done. It succeeds, fails and is retried alone.

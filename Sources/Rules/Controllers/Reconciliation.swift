@@ -1,5 +1,4 @@
 package import Basics
-package import KubernetesObjects
 package import Projections
 
 /// A controller at work, as a value: which changes it wants, which may start, and which fail. The

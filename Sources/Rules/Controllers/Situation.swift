@@ -1,7 +1,5 @@
 package import Basics
-package import KubernetesObjects
 package import Membership
-package import Replication
 
 /// All that a node knows when a pass begins.
 package struct Situation: Sendable {

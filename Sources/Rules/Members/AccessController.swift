@@ -4,10 +4,8 @@
 //
 // A user's certificate is revoked in the same way.
 
-import ControllerKit
-package import KubernetesObjects
+import Basics
 package import Membership
-import PlainText
 
 /// Gives members and users their rights in Kubernetes. Takes them, and the Node, from former ones.
 struct AccessController: Controller {

@@ -1,5 +1,3 @@
-package import ControllerKit
-package import KubernetesObjects
 import Membership
 
 /// Moves the pods off one node, as `kubectl drain --ignore-daemonsets --force` does. It runs for as

@@ -1,6 +1,4 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 
 /// Tells whether a kube-controller-manager is at work. After one has stopped, the next waits 15 s

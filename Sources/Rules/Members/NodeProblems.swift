@@ -1,6 +1,5 @@
-package import KubernetesObjects
+import Basics
 package import Membership
-import PlainText
 
 extension CachedObjects {
   /// The queries from which `problems(in:)` answers. `AccessController` keeps them watched.

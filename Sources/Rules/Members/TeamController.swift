@@ -1,7 +1,5 @@
-import ControllerKit
-package import KubernetesObjects
+import Basics
 package import Membership
-import PlainText
 
 /// Closes the two ways out of a namespace in which a user of muster may write: a privileged pod,
 /// and a Service that takes the traffic of any address.

@@ -1,8 +1,5 @@
 import Basics
-package import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 
 /// Takes the pods of one node out of their Services before muster ends them, and has those replaced
 /// that a failover would move. It runs for as long as the command that needs it.

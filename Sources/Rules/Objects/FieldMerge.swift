@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// Changes the fields that muster has written into an object, and keeps an operator's edits.
 ///

@@ -8,7 +8,6 @@ import Membership
 import Projections
 import Raft
 import Replication
-import Schema
 
 /// Brings disasters upon a world, and plays its operator.
 struct Disasters {

@@ -4,7 +4,6 @@
 import Membership
 import Raft
 import Replication
-import Schema
 
 struct Invariants {
   /// Every event that any node has applied, by index - 1.

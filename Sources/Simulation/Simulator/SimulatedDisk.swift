@@ -3,7 +3,7 @@
 package import Basics
 package import Membership
 package import Raft
-import Schema
+import Replication
 import Synchronization
 
 /// One node's disk. A transaction writes entries and hard state together, and only synced data

@@ -2,7 +2,7 @@
 
 import Membership
 import Raft
-import Schema
+import Replication
 
 /// A frame in flight.
 struct FrameInFlight {

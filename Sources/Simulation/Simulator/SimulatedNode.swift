@@ -3,7 +3,6 @@
 package import Membership
 package import Raft
 package import Replication
-import Schema
 
 /// A control-plane node in the world: its disk and clocks and, while it is up, its replica with the
 /// host's state. A crash leaves only the disk.

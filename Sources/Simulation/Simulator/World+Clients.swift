@@ -5,7 +5,6 @@ package import Basics
 package import Membership
 import Raft
 import Replication
-import Schema
 
 extension World {
   /// All requests of clients so far, in order.

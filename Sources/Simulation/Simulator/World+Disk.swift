@@ -3,7 +3,6 @@
 import Membership
 import Raft
 import Replication
-import Schema
 
 extension World {
   func submit(_ job: AppendJob, of node: SimulatedNode) {

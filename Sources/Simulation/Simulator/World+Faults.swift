@@ -4,7 +4,6 @@ import Basics
 import Membership
 import Raft
 import Replication
-import Schema
 
 extension World {
   func scheduleFault(_ kind: FaultKind) {

@@ -4,7 +4,6 @@ import Basics
 import Membership
 import Raft
 package import Replication
-import Schema
 
 extension World {
   /// Creates the first node, with the log of a new cluster.

@@ -3,7 +3,6 @@
 package import Membership
 import Raft
 import Replication
-import Schema
 
 extension World {
   /// The leader of the newest term, if there is one.

@@ -11,7 +11,6 @@
 import Membership
 import Raft
 import Replication
-import Schema
 
 /// Replicas, their machines and their network, created from one seed.
 package final class World {

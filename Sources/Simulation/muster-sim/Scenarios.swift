@@ -1,6 +1,5 @@
 // The scenarios on the command line: `--scenarios` lists them, `--scenario NAME` runs one.
 
-import Scenarios
 import Simulator
 
 /// Lists the scenarios or runs one, and prints the result.

@@ -1,7 +1,6 @@
 // The simulator's command line: many seeds, or one with its trace. Only this file reads a real
 // clock.
 
-import FailoverSimulator
 import Glibc
 import Simulator
 

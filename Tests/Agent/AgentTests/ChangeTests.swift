@@ -5,17 +5,14 @@ import Basics
 import Foundation
 import Testing
 
-@testable import AgentAPI
-@testable import Certificates
-@testable import EventHistory
 @testable import EventLog
-@testable import Hooks
+@testable import Kubernetes
+@testable import Lifecycle
 @testable import Membership
-@testable import NodeChanges
-@testable import NodeFiles
-@testable import NodeOptions
+@testable import NodeKit
 @testable import Platform
-@testable import WorkerProxy
+@testable import Replay
+@testable import Transport
 
 @Suite("A change of the node")
 struct ChangeTests {

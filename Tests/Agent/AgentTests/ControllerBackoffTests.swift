@@ -1,8 +1,8 @@
 import Basics
 import Testing
 
+@testable import Agent
 @testable import Membership
-@testable import NodeServices
 
 @Suite struct ControllerBackoffTests {
   /// Plays turns of ten seconds, and returns for how many seconds after the last a drain waits.

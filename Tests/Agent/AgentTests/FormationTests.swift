@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-@testable import NodeChanges
-@testable import NodeFiles
+@testable import Lifecycle
+@testable import NodeKit
 
 @Suite("Recovery of a data dir after an interrupted change")
 struct FormationTests {

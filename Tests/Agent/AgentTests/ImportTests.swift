@@ -1,8 +1,8 @@
-import EventHistory
 import EventLog
 import Foundation
+import NodeKit
 import Raft
-import Reports
+import Replay
 import Testing
 
 @Suite("A log created from an export file")

@@ -3,7 +3,7 @@ import Membership
 import Replication
 import Testing
 
-@testable import NodeRuntime
+@testable import Agent
 @testable import Raft
 
 @Suite("Batches for the log's writer")

@@ -1,9 +1,9 @@
 import Basics
-import KubernetesObjects
+import Rules
 import Testing
 
+@testable import Agent
 @testable import Membership
-@testable import NodeCommands
 
 @Suite struct LeaseCheckTests {
   @Test("Health fails for a lease that its holder has stopped renewing, and for no other")

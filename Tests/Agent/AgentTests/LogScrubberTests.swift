@@ -4,8 +4,8 @@ import Foundation
 import Raft
 import Testing
 
+@testable import Agent
 @testable import Membership
-@testable import NodeRuntime
 @testable import Platform
 
 @Suite("Background verification of the log")

@@ -4,8 +4,7 @@ import Logging
 import Testing
 
 @testable import Membership
-@testable import NodeFiles
-@testable import NodeOptions
+@testable import NodeKit
 @testable import Platform
 
 /// Returns the settings of a node named n1.

@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-@testable import NodeChanges
-@testable import NodeFiles
+@testable import Lifecycle
+@testable import NodeKit
 @testable import Platform
 
 @Suite("A log on a disk of its own")

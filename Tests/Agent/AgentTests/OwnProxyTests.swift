@@ -2,9 +2,8 @@ import Basics
 import Membership
 import Testing
 
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
+@testable import Agent
+@testable import NodeKit
 
 @Suite("The proxy of a control-plane node")
 struct OwnProxyTests {

@@ -1,7 +1,7 @@
 import Basics
 import Testing
 
-@testable import AgentServer
+@testable import Agent
 
 @Suite("Access to the history page")
 struct PageAccessTests {

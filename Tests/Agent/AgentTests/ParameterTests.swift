@@ -1,7 +1,7 @@
-import AgentAPI
 import Membership
-import StorageFeature
+import NodeKit
 import Testing
+import VolumesFeature
 
 @Suite("The parameters of queries") struct ParameterTests {
   @Test("They are spelt as earlier releases spell them")

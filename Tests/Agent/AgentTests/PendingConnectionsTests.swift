@@ -2,7 +2,7 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import AgentServer
+@testable import Agent
 
 @Suite("Pending connections")
 struct PendingConnectionsTests {

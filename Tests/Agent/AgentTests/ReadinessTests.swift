@@ -1,7 +1,7 @@
 import Basics
 import Testing
 
-@testable import NodeServices
+@testable import Agent
 
 @Suite("Recording an API server's readiness in the log")
 struct ReadinessTests {

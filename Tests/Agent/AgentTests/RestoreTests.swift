@@ -6,10 +6,10 @@ import Foundation
 import Logging
 import Membership
 import Raft
-import Schema
+import Replication
 import Testing
 
-@testable import NodeRuntime
+@testable import Agent
 @testable import Platform
 
 @Suite("The state of a starting node")

@@ -2,12 +2,12 @@
 
 import Basics
 import Fakes
-import NodeKit
+import FeatureKit
 import Testing
 
-@testable import AgentAPI
+@testable import Agent
 @testable import Membership
-@testable import NodeRuntime
+@testable import NodeKit
 @testable import Platform
 
 /// Runs a service while `body` does, and then requires that it ends.

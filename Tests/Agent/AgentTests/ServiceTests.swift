@@ -2,19 +2,16 @@
 
 import Basics
 import Fakes
-import NodeKit
+import FeatureKit
 import Testing
 
-@testable import AgentAPI
-@testable import Certificates
+@testable import Agent
 @testable import Membership
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
-@testable import NodeServices
+@testable import NodeKit
 @testable import Platform
 @testable import Projections
-@testable import Schema
+@testable import Replication
+@testable import Transport
 
 @Suite("Services", .timeLimit(.minutes(5)))
 struct ServiceTests {

@@ -7,9 +7,9 @@ import Membership
 import Projections
 import Testing
 
-@testable import AgentAPI
-@testable import Certificates
-@testable import NodeRuntime
+@testable import Agent
+@testable import NodeKit
+@testable import Transport
 
 @Suite("The proof that a cluster succeeds another one")
 struct SuccessionProofTests {

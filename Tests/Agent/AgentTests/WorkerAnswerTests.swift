@@ -4,7 +4,7 @@ import Platform
 import Projections
 import Testing
 
-@testable import StorageFeature
+@testable import VolumesFeature
 
 @Suite struct WorkerAnswerTests {
   @Test(

@@ -1,9 +1,9 @@
-import AgentAPI
 import Basics
+import Kubernetes
+import NodeKit
 import Testing
-import WorkerProxy
 
-@testable import NodeRuntime
+@testable import Agent
 
 @Suite("What a running worker remembers")
 struct WorkerRuntimeStateTests {

@@ -1,8 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeChanges
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 import Testing

@@ -1,7 +1,7 @@
-import AgentAPI
 import Basics
 import Fakes
 import Membership
+import NodeKit
 import Platform
 import Testing
 

@@ -1,8 +1,8 @@
 import Testing
 
-@testable import AgentAPI
 @testable import Lifecycle
 @testable import Membership
+@testable import NodeKit
 
 @Suite("The note before a kubelet restarts")
 struct KubeletRestartTests {

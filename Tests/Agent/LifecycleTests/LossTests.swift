@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 

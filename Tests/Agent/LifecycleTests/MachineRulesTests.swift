@@ -1,5 +1,5 @@
-import AgentAPI
 import Basics
+import NodeKit
 import Platform
 import Projections
 import Testing

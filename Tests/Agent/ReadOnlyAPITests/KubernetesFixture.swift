@@ -1,13 +1,13 @@
 // The recorded history in Fixtures for tests of the Kubernetes API. Five nodes join, one of them is
 // suspected and recovers, and two leave.
 
-import EventHistory
 import Foundation
 import Membership
 import Projections
+import Replay
 import Testing
 
-@testable import KubernetesAPI
+@testable import Agent
 
 enum KubernetesFixture {
   static let fixtures = URL(filePath: #filePath).deletingLastPathComponent()

@@ -1,13 +1,12 @@
 // Tests of the objects' format, on which clients rely.
 
 import Basics
-import EventHistory
 import Membership
-import PlainText
 import Projections
+import Replay
 import Testing
 
-@testable import KubernetesAPI
+@testable import Agent
 
 @Suite("Objects of the Kubernetes API")
 struct KubernetesObjectTests {

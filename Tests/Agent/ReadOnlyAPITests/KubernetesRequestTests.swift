@@ -3,7 +3,7 @@
 import Membership
 import Testing
 
-@testable import KubernetesAPI
+@testable import Agent
 
 @Suite("Requests to the Kubernetes API")
 struct KubernetesRequestTests {

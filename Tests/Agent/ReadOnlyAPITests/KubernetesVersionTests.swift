@@ -5,7 +5,7 @@ import Membership
 import Projections
 import Testing
 
-@testable import KubernetesAPI
+@testable import Agent
 
 @Suite("Resource versions")
 struct KubernetesVersionTests {

@@ -1,13 +1,13 @@
 // Tests that the changes of a watch lead to the same objects as a list, for any start and
 // selection.
 
-import EventHistory
+import Basics
 import Membership
-import PlainText
 import Projections
+import Replay
 import Testing
 
-@testable import KubernetesAPI
+@testable import Agent
 
 @Suite("A watch of the Kubernetes API")
 struct KubernetesWatchTests {

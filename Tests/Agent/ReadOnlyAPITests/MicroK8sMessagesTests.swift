@@ -1,16 +1,14 @@
 // Tests of the messages of MicroK8s's client, with recorded requests and replies.
 
 import Basics
-import EventHistory
 import Foundation
 import Membership
-import PlainText
+import Replay
 import Testing
 
-@testable import AgentAPI
-@testable import Certificates
-@testable import MicroK8s
-@testable import NodeCommands
+@testable import Agent
+@testable import NodeKit
+@testable import Transport
 
 @Suite("MicroK8s's requests and replies")
 struct MicroK8sMessagesTests {

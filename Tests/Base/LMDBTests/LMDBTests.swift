@@ -1,5 +1,5 @@
 import Foundation
-import LMDB
+import Platform
 import Raft
 import TestSupport
 import Testing

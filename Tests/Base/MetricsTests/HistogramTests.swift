@@ -1,5 +1,4 @@
 import Basics
-import Monitoring
 import Testing
 
 @Suite struct HistogramTests {

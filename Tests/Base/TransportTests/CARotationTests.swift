@@ -2,7 +2,7 @@ import Basics
 import Testing
 import X509
 
-@testable import Certificates
+@testable import Transport
 
 @Suite("Two Kubernetes CAs during a rotation")
 struct CARotationTests {

@@ -5,7 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import Certificates
+@testable import Transport
 
 @Suite("Certificate requests", .enabled(if: hasOpenSSL, "needs openssl"))
 struct CertificateRequestTests {

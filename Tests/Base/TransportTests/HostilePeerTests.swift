@@ -3,7 +3,6 @@ import NIOPosix
 import NIOSSL
 import Testing
 
-@testable import Certificates
 @testable import Transport
 
 /// Connections to the link port that break the protocol.

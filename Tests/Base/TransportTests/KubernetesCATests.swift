@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import Certificates
+@testable import Transport
 
 @Suite struct KubernetesCATests {
   @Test("a CA is stored and loaded unchanged, and its key file is private")

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import Certificates
+@testable import Transport
 
 @Suite struct NodeIdentityTests {
   @Test(

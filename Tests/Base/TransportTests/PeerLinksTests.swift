@@ -4,7 +4,6 @@ import NIOSSL
 import Synchronization
 import Testing
 
-@testable import Certificates
 @testable import Transport
 
 /// A node with links. It admits peers by a table of keys, and its greeting is its own number.

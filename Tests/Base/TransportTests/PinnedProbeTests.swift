@@ -4,7 +4,6 @@ import NIOSSL
 import Synchronization
 import Testing
 
-@testable import Certificates
 @testable import Transport
 
 @Suite(.timeLimit(.minutes(10))) struct PinnedProbeTests {

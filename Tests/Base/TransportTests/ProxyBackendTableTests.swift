@@ -2,7 +2,6 @@ import Basics
 import NIOCore
 import Testing
 
-@testable import Proxy
 @testable import Transport
 
 @Suite struct ProxyBackendTableTests {

@@ -7,8 +7,6 @@ import NIOSSL
 import Synchronization
 import Testing
 
-@testable import Certificates
-@testable import Proxy
 @testable import Transport
 
 @Suite struct ProxyOutageTests {

@@ -6,8 +6,6 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Certificates
-@testable import Proxy
 @testable import Transport
 
 @Suite(.serialized, .timeLimit(.minutes(10))) struct ProxyFaultTests {

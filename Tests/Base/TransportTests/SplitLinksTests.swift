@@ -4,7 +4,6 @@ import NIOPosix
 import Synchronization
 import Testing
 
-@testable import Certificates
 @testable import Transport
 
 /// A node with two event loops. As in an agent, a frame of group 0 has its effect on the side loop

@@ -2,7 +2,6 @@ import Foundation
 import NIOCore
 import NIOPosix
 import NIOSSL
-import Proxy
 import Synchronization
 import TestSupport
 import Testing

@@ -3,7 +3,6 @@ import NIOCore
 import NIOPosix
 import Testing
 
-@testable import Proxy
 @testable import Transport
 
 /// Sends its name to each client, then echoes what it receives. At the client's end of stream it

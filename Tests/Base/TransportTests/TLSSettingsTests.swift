@@ -5,7 +5,6 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Certificates
 @testable import Transport
 
 /// Starts a TLS server that sends `hello` after the handshake, records the client's key, and

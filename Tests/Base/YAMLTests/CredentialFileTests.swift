@@ -1,5 +1,5 @@
+import Platform
 import Testing
-import YAML
 
 @Suite struct CredentialFileTests {
   @Test(

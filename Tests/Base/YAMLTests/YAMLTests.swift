@@ -1,5 +1,5 @@
+import Platform
 import Testing
-import YAML
 
 private func read(_ text: String) throws -> YAMLNode? { try YAMLDocument(Array(text.utf8)).root }
 

@@ -3,9 +3,8 @@ import Membership
 import Projections
 import Testing
 
-@testable import AgentAPI
-@testable import Doctor
-@testable import Reports
+@testable import NodeKit
+@testable import muster
 
 @Suite("The datastore's condition")
 struct DatastoreSurveyTests {

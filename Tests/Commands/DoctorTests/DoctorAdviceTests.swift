@@ -5,10 +5,9 @@ import Foundation
 import Membership
 import Testing
 
-@testable import AgentAPI
-@testable import Doctor
-@testable import NodeFiles
-@testable import WorkerProxy
+@testable import Kubernetes
+@testable import NodeKit
+@testable import muster
 
 @Suite("The doctor's advice")
 struct DoctorAdviceTests {

@@ -5,11 +5,9 @@ import Membership
 import Projections
 import Testing
 
-@testable import AgentAPI
-@testable import Doctor
-@testable import Hooks
-@testable import NodeFiles
-@testable import WorkerProxy
+@testable import Kubernetes
+@testable import NodeKit
+@testable import muster
 
 extension DoctorTests {
   typealias Cert = DoctorFacts.KubernetesFacts.CertificateValidity

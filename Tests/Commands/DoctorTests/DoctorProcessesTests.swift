@@ -1,8 +1,8 @@
 import Foundation
 import Testing
 
-@testable import Doctor
 @testable import Platform
+@testable import muster
 
 @Suite("The doctor's reading of /proc")
 struct DoctorProcessesTests {

@@ -3,11 +3,9 @@ import Membership
 import Projections
 import Testing
 
-@testable import AgentAPI
-@testable import Doctor
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import WorkerProxy
+@testable import Kubernetes
+@testable import NodeKit
+@testable import muster
 
 @Suite("The doctor's checks")
 struct DoctorTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Doctor
+@testable import muster
 
 extension FirewallFacts {
   fileprivate func firewalls(at hook: Firewall.Hook, isOfPods: Bool) -> [Firewall] {

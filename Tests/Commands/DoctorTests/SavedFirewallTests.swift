@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Doctor
+@testable import muster
 
 @Suite("A firewall that was saved on a running node")
 struct SavedFirewallTests {

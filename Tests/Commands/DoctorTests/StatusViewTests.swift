@@ -1,13 +1,11 @@
 import Basics
 import Foundation
 import Membership
-import PlainText
+import Platform
 import Projections
 import Testing
-import YAML
 
-@testable import AgentAPI
-@testable import Reports
+@testable import NodeKit
 
 @Suite("Status as JSON and YAML")
 struct StatusViewTests {

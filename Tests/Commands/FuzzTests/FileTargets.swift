@@ -1,9 +1,8 @@
 import Crypto
 import Datastore
-import YAML
+import Platform
 
-@testable import Backup
-@testable import DatastoreCopy
+@testable import muster
 
 /// The readers of files. Hashes and seals are added here, since no fuzzer can guess them, and the
 /// decoders behind them would never run.

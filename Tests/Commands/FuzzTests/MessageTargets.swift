@@ -1,9 +1,8 @@
-import AgentAPI
 import Datastore
 import Membership
+import NodeKit
 import Raft
 import Replication
-import Schema
 
 /// The decoders of what nodes send to each other.
 enum MessageTargets {

@@ -1,12 +1,10 @@
 import Basics
 import Datastore
 import Membership
-import PlainText
 import Platform
-import Zlib
 
-@testable import Distribution
-@testable import ObjectArchive
+@testable import Kubernetes
+@testable import UndoFeature
 
 /// The readers of what users of Kubernetes write.
 enum ObjectTargets {

@@ -1,6 +1,6 @@
 import EventLog
 import Foundation
-import LMDB
+import Platform
 import Raft
 import TestSupport
 import Testing

@@ -1,6 +1,5 @@
 import Basics
 import Membership
-import PlainText
 import Raft
 import Testing
 

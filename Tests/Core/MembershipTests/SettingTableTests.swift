@@ -1,6 +1,6 @@
+import Basics
 import FoundationEssentials
 import Membership
-import PlainText
 import Testing
 
 @Suite struct SettingTableTests {

@@ -12,7 +12,7 @@ import Testing
     if let path = ProcessInfo.processInfo.environment["RAFT_TESTDATA"], !path.isEmpty {
       return URL(fileURLWithPath: path).resolvingSymlinksInPath()
     }
-    // Tests/Storage/PeerDataTests/PeerDataTests.swift
+    // Tests/Core/PeerDataTests/PeerDataTests.swift
     let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
       .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
       .deletingLastPathComponent()

@@ -1,13 +1,12 @@
 // Answers about things that do not exist, and about clusters that cannot decide.
 
 import Basics
-import EventHistory
 import EventLog
 import Foundation
 import Membership
-import PlainText
 import Projections
 import Raft
+import Replay
 import Testing
 
 @Suite struct AnswerTests {

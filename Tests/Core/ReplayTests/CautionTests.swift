@@ -1,7 +1,7 @@
 import Membership
 import Testing
 
-@testable import EventHistory
+@testable import Replay
 
 @Suite("What costs availability")
 struct CautionTests {

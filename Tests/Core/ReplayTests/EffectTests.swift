@@ -1,8 +1,8 @@
 // What events did, in words. The transcripts of `ToolTests` show the other types.
 
 import Basics
-import EventHistory
 import Membership
+import Replay
 import Testing
 
 @Suite struct EffectTests {

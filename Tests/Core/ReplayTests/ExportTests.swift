@@ -1,12 +1,11 @@
 // Of an exported file, only what its hashes prove is accepted.
 
 import Basics
-import EventHistory
 import EventLog
 import Foundation
 import Membership
-import PlainText
 import Raft
+import Replay
 import TestSupport
 import Testing
 

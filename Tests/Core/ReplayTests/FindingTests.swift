@@ -1,10 +1,10 @@
 // The events that diff and bisect list, and the errors for invalid questions.
 
 import Basics
-import EventHistory
 import EventLog
 import Membership
 import Raft
+import Replay
 import Testing
 
 @Suite("Findings")

@@ -1,11 +1,10 @@
 // How trouble is grouped into incidents, and told.
 
 import Basics
-import EventHistory
 import Membership
-import PlainText
 import Projections
 import Raft
+import Replay
 import Testing
 
 private func id(_ n: Int) -> NodeID { NodeID(UInt64(n)) }

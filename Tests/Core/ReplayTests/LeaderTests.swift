@@ -1,8 +1,8 @@
 // Why leader names the leader and its election, and only reasons that the log holds.
 
 import Basics
-import EventHistory
 import Membership
+import Replay
 import Testing
 
 @Suite("Why, of the leader")

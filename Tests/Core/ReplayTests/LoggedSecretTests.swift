@@ -1,10 +1,9 @@
 import Basics
 import EventLog
 import Membership
-import PlainText
 import Testing
 
-@testable import EventHistory
+@testable import Replay
 
 @Suite("Secrets that the log has stay out of exports and bundles")
 struct LoggedSecretTests {

@@ -1,9 +1,9 @@
 // A long range of events is read on another thread, which must make no difference.
 
-import EventHistory
 import EventLog
 import Membership
 import Raft
+import Replay
 import Synchronization
 import Testing
 

@@ -1,8 +1,8 @@
 import Basics
-import EventHistory
 import Membership
 import Projections
 import Raft
+import Replay
 import Testing
 
 /// The servers n1 to n3 and the worker n4, with the events that their leader would record.

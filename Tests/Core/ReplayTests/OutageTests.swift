@@ -1,11 +1,11 @@
 // What why ha says about earlier losses, and about times without records.
 
 import Basics
-import EventHistory
 import Membership
 import Projections
 import Raft
-import Schema
+import Replay
+import Replication
 import Testing
 
 @Suite("Why, of losses and silences")

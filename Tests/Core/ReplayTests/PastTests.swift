@@ -1,9 +1,9 @@
 // All views of a past moment have one answer, which is never better than the truth.
 
 import Basics
-import EventHistory
 import Membership
 import Projections
+import Replay
 import Testing
 
 @Suite("The past")

@@ -1,9 +1,9 @@
 // The history of nodes that were promoted and demoted.
 
 import Basics
-import EventHistory
 import Membership
 import Projections
+import Replay
 import Testing
 
 @Suite("Changed roles in history")

@@ -1,8 +1,8 @@
 // How moments are selected.
 
 import Basics
-import EventHistory
 import Membership
+import Replay
 import Testing
 
 @Suite struct SelectorTests {

@@ -1,12 +1,12 @@
 // The state at any index, and any part of the events, are what they were originally.
 
-import EventHistory
+import Basics
 import EventLog
 import Membership
-import PlainText
 import Projections
 import Raft
-import Schema
+import Replay
+import Replication
 import Testing
 
 @Suite struct StateTests {

@@ -1,12 +1,12 @@
 // States that a log stores: close to every index, small and correct.
 
 import Basics
-import EventHistory
 import EventLog
 import Foundation
 import Membership
 import Raft
-import Schema
+import Replay
+import Replication
 import TestSupport
 import Testing
 

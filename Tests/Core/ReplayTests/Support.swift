@@ -1,12 +1,12 @@
 // A history without a disk: the events of a small cluster, decided by the real rules.
 
 import Basics
-import EventHistory
 import EventLog
 import Foundation
 import Membership
 import Raft
-import Schema
+import Replay
+import Replication
 import TestSupport
 import Testing
 

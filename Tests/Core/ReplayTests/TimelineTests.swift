@@ -3,11 +3,10 @@
 
 import Basics
 import Crypto
-import EventHistory
 import Foundation
 import Membership
-import PlainText
 import Projections
+import Replay
 import Testing
 
 @Suite("The page of history")

@@ -1,16 +1,15 @@
 // The tools' output, compared with golden transcripts of one cluster's history, and its invariants.
 
 import Basics
-import EventHistory
 import EventLog
 import Foundation
 import Membership
-import PlainText
+import Platform
 import Projections
 import Raft
-import Schema
+import Replay
+import Replication
 import Testing
-import YAML
 
 @Suite struct ToolTests {
   @Test(

@@ -2,9 +2,9 @@
 // replaced, removed, returning and demoted nodes.
 
 import Basics
-import EventHistory
 import Membership
 import Projections
+import Replay
 import Testing
 
 @Suite("Why, over a life with turns")

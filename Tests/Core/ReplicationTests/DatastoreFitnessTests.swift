@@ -1,7 +1,6 @@
 import Basics
 import Membership
 import Projections
-import Schema
 import Testing
 
 @testable import Raft

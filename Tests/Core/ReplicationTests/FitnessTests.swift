@@ -2,7 +2,6 @@ import Basics
 import Membership
 import Raft
 import Replication
-import Schema
 import Testing
 
 @Suite("A leader that is not fit to lead hands over")

@@ -6,7 +6,6 @@ import Allocations
 import Basics
 import Membership
 import Replication
-import Schema
 import TestSupport
 import Testing
 

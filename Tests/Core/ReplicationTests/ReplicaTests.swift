@@ -2,7 +2,6 @@ import Basics
 import Membership
 import Raft
 import Replication
-import Schema
 import Testing
 
 @Suite struct ReplicaTests {

@@ -2,7 +2,6 @@ import Basics
 import Membership
 import Raft
 import Replication
-import Schema
 import Simulator
 
 /// A test bench for replicas: tests control every frame, disk transaction and nanosecond.

@@ -4,7 +4,7 @@ import Raft
 import TestSupport
 import Testing
 
-@testable import Schema
+@testable import Replication
 
 @Suite("Stored states")
 struct CheckpointTests {

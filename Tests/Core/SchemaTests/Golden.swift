@@ -2,10 +2,10 @@
 // implementation (protoc) reads and writes. `UPDATE_GOLDEN=1 swift test` rewrites both. Never
 // change the bytes of anything that was released: that breaks compatibility.
 
+import Basics
 import Foundation
 import Membership
-import PlainText
-import Schema
+import Replication
 import Testing
 
 struct Golden: Sendable, CustomTestStringConvertible {
@@ -20,7 +20,7 @@ struct Golden: Sendable, CustomTestStringConvertible {
   static let root = URL(filePath: #filePath)
     .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     .deletingLastPathComponent()
-  static let protos = root.appending(path: "Sources/Core/Schema/Protos")
+  static let protos = root.appending(path: "Sources/Core/Replication/Schema/Protos")
   /// Updates the files, if requested, before any test reads one.
   private static let updated = Result {
     guard ProcessInfo.processInfo.environment["UPDATE_GOLDEN"] == "1" else { return }
@@ -47,7 +47,7 @@ struct Golden: Sendable, CustomTestStringConvertible {
   /// Returns the bytes in the file.
   func recorded() throws -> [UInt8] {
     let text = try read("hex")
-    let bytes = PlainText.bytes(hex: text.filter { !$0.isWhitespace })
+    let bytes = Basics.bytes(hex: text.filter { !$0.isWhitespace })
     return try #require(bytes)
   }
 

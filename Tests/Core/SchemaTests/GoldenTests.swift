@@ -3,8 +3,7 @@
 import Basics
 import Foundation
 import Membership
-import PlainText
-import Schema
+import Replication
 import Testing
 
 @Suite struct GoldenTests {

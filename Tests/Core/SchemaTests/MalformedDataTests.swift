@@ -3,7 +3,7 @@
 import Basics
 import Membership
 import Raft
-import Schema
+import Replication
 import Testing
 
 @Suite struct MalformedDataTests {

@@ -3,9 +3,8 @@
 
 import Basics
 import Membership
-import PlainText
 import Raft
-import Schema
+import Replication
 import Testing
 
 @Suite struct PropertyTests {

@@ -4,7 +4,7 @@
 import Basics
 import Membership
 import Raft
-import Schema
+import Replication
 
 enum Samples {
   static let n1 = NodeID(0x0123_4567_89ab_cdef)

@@ -1,11 +1,10 @@
 import Datastore
-import EtcdAPI
 import EtcdTestClient
 import Foundation
 import NIOCore
 import Testing
 
-@testable import DatastoreNode
+@testable import DatastoreServer
 
 extension DatastoreAPI {
   /// Clients compare the texts of errors.

@@ -1,16 +1,14 @@
 import Basics
 import Datastore
-import DatastoreCopy
-import DatastoreNode
-import EtcdAPI
+import DatastoreServer
 import EtcdTestClient
-import Monitoring
 import NIOCore
 import Replication
 import Testing
+import muster
 
 extension DatastoreAPI {
-  /// `Tests/Network/EtcdComparison` has the laws that a real etcd can show.
+  /// `Tests/Datastore/EtcdComparison` has the laws that a real etcd can show.
   @Suite("What etcd's clients rely on")
   struct ClientTests {
     @Test("A watch is told no progress that lies before its start")

@@ -1,5 +1,5 @@
 import Datastore
-import EtcdAPI
+import DatastoreServer
 
 /// A datastore on which the reads with one type of result fail, and all others succeed.
 final class FailingBackend: EtcdBackend {

@@ -3,7 +3,7 @@ import EtcdTestClient
 import NIOCore
 import Testing
 
-@testable import DatastoreNode
+@testable import DatastoreServer
 
 extension DatastoreAPI {
   @Test("Leases alone wait a minute for their flush, and with any object ten seconds")

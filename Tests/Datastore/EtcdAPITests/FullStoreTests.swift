@@ -1,11 +1,10 @@
 import Datastore
-import DatastoreNode
 import EtcdTestClient
 import Foundation
 import NIOCore
 import Testing
 
-@testable import EtcdAPI
+@testable import DatastoreServer
 
 extension DatastoreAPI {
   @Suite("A full store")

@@ -1,5 +1,5 @@
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import EtcdTestClient
 import Testing
 

@@ -1,11 +1,10 @@
-import DatastoreNode
 import NIOCore
 import NIOHTTP1
 import Raft
 import Replication
 import Testing
 
-@testable import EtcdAPI
+@testable import DatastoreServer
 
 extension DatastoreAPI {
   @Suite("Probes")

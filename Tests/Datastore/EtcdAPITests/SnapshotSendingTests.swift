@@ -3,7 +3,7 @@ import NIOCore
 import Replication
 import Testing
 
-@testable import DatastoreNode
+@testable import DatastoreServer
 
 extension DatastoreAPI {
   private enum Sending: Equatable {

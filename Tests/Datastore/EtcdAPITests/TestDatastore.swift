@@ -1,8 +1,7 @@
 import Allocations
 import Basics
 import Datastore
-import DatastoreNode
-import EtcdAPI
+import DatastoreServer
 import EtcdTestClient
 import Foundation
 import Logging

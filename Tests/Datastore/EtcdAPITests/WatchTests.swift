@@ -1,6 +1,6 @@
 import Basics
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import EtcdTestClient
 import Testing
 

@@ -1,6 +1,6 @@
+import Platform
 import Raft
 import Testing
-import Zlib
 
 @Suite struct ChecksumTests {
   @Test("The checksum is CRC-32 at every length and alignment, and goes on from an earlier one")

@@ -1,4 +1,4 @@
-import DatastoreStorage
+import DatastoreServer
 import Foundation
 import Raft
 import TestSupport

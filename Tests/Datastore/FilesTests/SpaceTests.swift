@@ -1,13 +1,12 @@
 import Basics
 import Datastore
 import Foundation
-import LMDB
+import Platform
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import DatastoreNode
-@testable import DatastoreStorage
+@testable import DatastoreServer
 
 /// What the records count, and how their space comes back.
 @Suite struct SpaceTests {

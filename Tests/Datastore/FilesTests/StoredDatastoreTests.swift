@@ -1,7 +1,6 @@
 import Basics
 import Datastore
-import DatastoreNode
-import DatastoreStorage
+import DatastoreServer
 import Foundation
 import Raft
 import Replication

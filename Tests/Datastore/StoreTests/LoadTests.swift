@@ -1,5 +1,5 @@
 import Datastore
-import DatastoreStorage
+import DatastoreServer
 import TestSupport
 import Testing
 

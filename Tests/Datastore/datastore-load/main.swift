@@ -16,7 +16,7 @@
 // is killed while it reads the records, like an export that an operator interrupts.
 
 import Datastore
-import DatastoreStorage
+import DatastoreServer
 import Glibc
 import Raft
 

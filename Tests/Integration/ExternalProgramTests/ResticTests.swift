@@ -1,15 +1,14 @@
 // Backups with the real restic, and a directory as the target.
 
-import AgentAPI
 import Basics
 import Foundation
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 import Testing
 
 @testable import Membership
-@testable import Volumes
+@testable import VolumesFeature
 
 private let restic =
   ProcessInfo.processInfo.environment["RESTIC"]

@@ -5,9 +5,9 @@ import Foundation
 import Membership
 import Testing
 
-@testable import NodeFiles
-@testable import Proxy
-@testable import WorkerProxy
+@testable import Kubernetes
+@testable import NodeKit
+@testable import Transport
 
 @Suite(.timeLimit(.minutes(10))) struct TraefikTests {
   /// The traefik in the variable TRAEFIK, in the PATH, or fetched by tools/test; nil without one.

@@ -1,7 +1,7 @@
 // Backups, as an operator takes and restores them.
 
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import Foundation
 import Testing
 

@@ -1,7 +1,7 @@
 // Checks that what clients of real agents observe is linearizable while nodes fail.
 
 import Foundation
-import Linearizability
+import Simulator
 import Synchronization
 import Testing
 

@@ -1,7 +1,7 @@
 // Runs the real etcdctl against the datastore.
 
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import EtcdTestClient
 import Foundation
 import Testing

@@ -1,7 +1,7 @@
 // Reads and writes a node's datastore, each time over a new connection.
 
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import Foundation
 
 /// A key of the datastore, with the fields that etcdctl prints.

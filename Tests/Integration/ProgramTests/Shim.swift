@@ -13,7 +13,7 @@ enum Shim {
   private static func build(_ name: String) -> String? {
     let source = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
       .deletingLastPathComponent()
-      .deletingLastPathComponent().appendingPathComponent("Storage/CrashTests/Shim/\(name).c").path
+      .deletingLastPathComponent().appendingPathComponent("Core/CrashTests/Shim/\(name).c").path
     let library = NSTemporaryDirectory() + "/muster-\(name)-shim-program-\(getpid()).so"
     let compiler = Process()
     compiler.executableURL = URL(fileURLWithPath: "/usr/bin/env")

@@ -1,6 +1,6 @@
 // What the manual's page Upgrades says, played with the real program of the last release.
 
-import EtcdAPI
+import DatastoreServer
 import Foundation
 import Testing
 

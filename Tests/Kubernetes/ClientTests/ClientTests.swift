@@ -2,15 +2,14 @@ import Basics
 import FakeKubernetes
 import Fakes
 import Foundation
-import KubernetesObjects
 import Membership
 import NIOPosix
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
+import Rules
 import Testing
 
-@testable import KubernetesClient
+@testable import Kubernetes
 
 @Suite struct ClientTests {
   private let api = FakeAPIServer()

@@ -1,14 +1,13 @@
-import AgentAPI
 import Basics
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import PodNetwork
 import Testing
-import Volumes
+import VolumesFeature
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite struct AddOnTests {
   @Test("A deleted folder goes to the trash, and no name leads elsewhere")

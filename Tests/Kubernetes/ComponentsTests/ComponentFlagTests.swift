@@ -1,9 +1,9 @@
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite struct ComponentFlagTests {
   private let node = ComponentNode(

@@ -3,10 +3,10 @@ import Foundation
 import Membership
 import Testing
 
-@testable import Certificates
-@testable import Components
-@testable import NodeFiles
+@testable import Kubernetes
+@testable import NodeKit
 @testable import Platform
+@testable import Transport
 
 @Suite("The rules for Kubernetes components")
 struct ComponentRuleTests {

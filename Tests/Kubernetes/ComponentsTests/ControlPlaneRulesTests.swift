@@ -1,11 +1,10 @@
-import AgentAPI
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite("What is special about the control plane", .timeLimit(.minutes(5)))
 struct ControlPlaneRulesTests {

@@ -1,11 +1,11 @@
 import Basics
 import Fakes
 import Membership
-import NodeOptions
+import NodeKit
 import Platform
 import Transport
 
-@testable import Components
+@testable import Kubernetes
 
 /// Processes that exist only as values. A program is a file with its release in it.
 final class FakeLauncher: ComponentLauncher, ComponentProbe {

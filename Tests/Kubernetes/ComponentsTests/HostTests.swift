@@ -1,13 +1,12 @@
 import Glibc
-import KubernetesObjects
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
+import Rules
 import Testing
 
-@testable import Components
-@testable import Distribution
-@testable import NodeServices
+@testable import Agent
+@testable import Kubernetes
 @testable import PodNetwork
 
 @Suite("Machines that are less kind than the lab")

@@ -1,11 +1,10 @@
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 
-@testable import Components
-@testable import Distribution
+@testable import Kubernetes
 
 @Suite final class ImageTarballTests {
   private let directory = DataDirectory(FileManager.default.temporaryDirectory.path + "/\(UUID())")

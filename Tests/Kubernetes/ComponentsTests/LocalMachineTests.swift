@@ -3,10 +3,10 @@
 import Basics
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
-import Volumes
+import VolumesFeature
 
 @Suite(.timeLimit(.minutes(5))) final class LocalMachineTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString

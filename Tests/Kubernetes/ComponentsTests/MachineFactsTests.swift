@@ -1,7 +1,7 @@
 import Membership
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite struct MachineFactsTests {
   private func facts(_ files: [String: String]) -> MachineFacts {

@@ -1,12 +1,11 @@
-import AgentAPI
 import Basics
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite("What is special about the components of every node", .timeLimit(.minutes(5)))
 struct NodeRulesTests {

@@ -1,12 +1,11 @@
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 import Testing
 
-@testable import Components
-@testable import Distribution
+@testable import Kubernetes
 @testable import PodNetwork
 
 extension Supervisor {

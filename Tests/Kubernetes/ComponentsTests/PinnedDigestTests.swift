@@ -1,13 +1,12 @@
 import Basics
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 import Testing
 
-@testable import Components
-@testable import Distribution
+@testable import Kubernetes
 
 @Suite("Pinned digests, with a stand-in for curl", .timeLimit(.minutes(5)))
 final class PinnedDigestTests: Sendable {

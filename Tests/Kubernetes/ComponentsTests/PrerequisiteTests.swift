@@ -1,12 +1,11 @@
-import AgentAPI
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import PodNetwork
 import Testing
 
-@testable import Components
-@testable import NodeServices
+@testable import Agent
+@testable import Kubernetes
 @testable import Platform
 
 @Suite("What the components wait for", .timeLimit(.minutes(5)))

@@ -1,11 +1,10 @@
 import Basics
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Testing
 
-@testable import Components
-@testable import Distribution
+@testable import Kubernetes
 @testable import Platform
 
 @Suite("Fetching programs from other nodes")

@@ -1,7 +1,7 @@
 import Fakes
 import Foundation
 
-@testable import Distribution
+@testable import Kubernetes
 
 extension ProgramStore {
   /// Waits until the lock is free. A child that another test starts has a copy of its descriptor

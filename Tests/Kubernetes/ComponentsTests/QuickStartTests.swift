@@ -1,11 +1,11 @@
 import Basics
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite("Components start, and count as ready, as soon as the facts allow", .timeLimit(.minutes(5)))
 struct QuickStartTests {

@@ -4,9 +4,9 @@ import Membership
 import Platform
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 @testable import PodNetwork
-@testable import Volumes
+@testable import VolumesFeature
 
 private func fixture(_ name: String) throws -> String {
   let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")

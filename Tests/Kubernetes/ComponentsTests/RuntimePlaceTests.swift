@@ -4,9 +4,8 @@ import Membership
 import Platform
 import Testing
 
-@testable import AgentAPI
-@testable import Components
-@testable import NodeFiles
+@testable import Kubernetes
+@testable import NodeKit
 
 @Suite struct RuntimePlaceTests {
   /// Gives containerd a directory, or takes it away, with a flag or with a drop-in.

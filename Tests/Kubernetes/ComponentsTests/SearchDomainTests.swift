@@ -4,8 +4,8 @@ import Membership
 import Platform
 import Testing
 
-@testable import Components
-@testable import Probes
+@testable import Kubernetes
+@testable import PodNetwork
 
 @Suite("Search domains in which every name resolves")
 struct SearchDomainTests {

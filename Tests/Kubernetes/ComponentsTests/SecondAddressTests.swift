@@ -4,8 +4,8 @@ import Membership
 import Platform
 import Testing
 
-@testable import Components
-@testable import NodeOptions
+@testable import Kubernetes
+@testable import NodeKit
 
 @Suite("A Node's second address")
 struct SecondAddressTests {

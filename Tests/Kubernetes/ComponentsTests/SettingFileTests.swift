@@ -1,6 +1,6 @@
 import Platform
-import SettingInput
 import Testing
+import muster
 
 @Suite struct SettingFileTests {
   private static let login = "registry-login.docker.io"

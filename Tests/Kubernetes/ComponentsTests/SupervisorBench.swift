@@ -4,9 +4,8 @@ import Logging
 import Membership
 import Testing
 
-@testable import AgentAPI
-@testable import Components
-@testable import NodeFiles
+@testable import Kubernetes
+@testable import NodeKit
 @testable import Platform
 
 let quietLogger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }

@@ -1,11 +1,10 @@
-import AgentAPI
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 
 @Suite("The supervisor keeps programs running", .timeLimit(.minutes(5)))
 struct SupervisorTests {

@@ -1,12 +1,11 @@
 import Basics
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Projections
 import Testing
 
-@testable import Components
-@testable import Distribution
+@testable import Kubernetes
 @testable import Platform
 
 @Suite("Fetching a tool", .enabled(if: LocalMachine.find("curl") != nil, "needs curl"))

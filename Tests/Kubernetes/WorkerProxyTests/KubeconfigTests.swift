@@ -4,10 +4,9 @@ import Membership
 import NIOSSL
 import Testing
 
-@testable import Certificates
+@testable import Kubernetes
 @testable import Platform
 @testable import Transport
-@testable import WorkerProxy
 
 @Suite struct KubeconfigTests {
   private func directory() throws -> String {

@@ -3,9 +3,9 @@ import Foundation
 import Membership
 import Testing
 
-@testable import AgentAPI
+@testable import Kubernetes
+@testable import NodeKit
 @testable import Platform
-@testable import WorkerProxy
 
 @Suite struct ProviderReaderTests {
   private static let beforeServers = """

@@ -3,9 +3,8 @@ import Foundation
 import Membership
 import Testing
 
-@testable import AgentAPI
-@testable import NodeFiles
-@testable import WorkerProxy
+@testable import Kubernetes
+@testable import NodeKit
 
 @Suite("A worker whose worker.json is damaged")
 struct WorkerRecoveryTests {

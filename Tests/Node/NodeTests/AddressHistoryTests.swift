@@ -2,7 +2,7 @@ import Basics
 import Membership
 import Testing
 
-@testable import NodeOptions
+@testable import NodeKit
 
 @Suite("Which address a node follows")
 struct AddressHistoryTests {

@@ -1,7 +1,6 @@
-import NodeFiles
 import Testing
 
-@testable import AgentAPI
+@testable import NodeKit
 
 @Suite("The advice without an agent") struct AgentAbsenceTests {
   private func advice(

@@ -2,11 +2,11 @@
 
 import Basics
 import Membership
-import Schema
+import Replication
 import Testing
 
-@testable import AgentAPI
-@testable import Certificates
+@testable import NodeKit
+@testable import Transport
 
 @Suite("The directory of nodes while roles change")
 struct DirectoryTests {

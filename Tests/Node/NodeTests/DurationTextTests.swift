@@ -2,7 +2,7 @@ import Basics
 import Testing
 
 @testable import Membership
-@testable import NodeOptions
+@testable import NodeKit
 @testable import Platform
 
 @Suite("Durations")

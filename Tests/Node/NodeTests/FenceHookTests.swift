@@ -3,7 +3,7 @@ import Projections
 import TestSupport
 import Testing
 
-@testable import Hooks
+@testable import NodeKit
 
 @Suite("The fence hook") struct FenceHookTests {
   @Test(

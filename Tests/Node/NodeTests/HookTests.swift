@@ -4,8 +4,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import Hooks
-@testable import NodeFiles
+@testable import NodeKit
 @testable import Platform
 
 /// A scratch directory as a data directory with hooks.

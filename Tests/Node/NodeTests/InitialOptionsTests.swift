@@ -1,10 +1,9 @@
 import Basics
 import Membership
-import NodeFiles
 import Platform
 import Testing
 
-@testable import NodeOptions
+@testable import NodeKit
 
 @Suite("The options of init and join") struct InitialOptionsTests {
   private let node = NodeFile(

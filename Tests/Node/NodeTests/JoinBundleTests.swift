@@ -4,9 +4,7 @@ import Membership
 import TestSupport
 import Testing
 
-@testable import AgentAPI
-@testable import Hooks
-@testable import NodeFiles
+@testable import NodeKit
 @testable import Platform
 
 @Suite("The files for joining nodes")

@@ -1,8 +1,8 @@
 import Basics
 import Testing
 
-@testable import AgentAPI
 @testable import Membership
+@testable import NodeKit
 @testable import Platform
 
 @Suite("The connection string")

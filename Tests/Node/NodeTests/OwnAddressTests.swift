@@ -2,8 +2,7 @@ import Basics
 import Membership
 import Testing
 
-@testable import NodeFiles
-@testable import NodeOptions
+@testable import NodeKit
 
 @Suite("The default address of a node")
 struct OwnAddressTests {

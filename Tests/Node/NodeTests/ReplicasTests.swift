@@ -1,8 +1,8 @@
-import EventHistory
 import Foundation
+import Replay
 import Testing
 
-@testable import AgentAPI
+@testable import NodeKit
 
 @Suite("The comparison of replicas")
 struct ReplicasTests {

@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
-import Certificates
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 import Testing
+import Transport
 
 @Suite struct UnattendedTests {
   @Test("Only a server that knows the invitation can vouch for a certificate")

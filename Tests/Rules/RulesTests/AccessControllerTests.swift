@@ -1,11 +1,10 @@
+import Basics
 import FakeKubernetes
-import KubernetesObjects
 import Membership
-import PlainText
 import Platform
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 private func user(_ id: UInt64) -> String { AccessController.user(of: NodeID(id)) }
 

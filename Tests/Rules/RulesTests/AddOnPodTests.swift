@@ -1,14 +1,10 @@
 import Basics
 import FakeKubernetes
-import KubernetesObjects
 import Membership
-import PlainText
 import Platform
 import Testing
 
-@testable import AddOnControllers
-@testable import ControllerKit
-@testable import IngressRules
+@testable import Rules
 
 private let ingressName = "kube-system/muster-ingress"
 private let metricsName = "kube-system/muster-metrics-server"

@@ -1,4 +1,4 @@
-import ControllerKit
+import Rules
 import Testing
 
 /// A situation in which a controller has work. `ControllerLawTests` try every law on it.

@@ -1,11 +1,10 @@
-import ControllerLoop
 import FakeKubernetes
 import Fakes
+import Kubernetes
 import Platform
 import Testing
 
-@testable import ControllerKit
-@testable import Controllers
+@testable import Rules
 
 /// What holds for every controller.
 @Suite struct ControllerLawTests {

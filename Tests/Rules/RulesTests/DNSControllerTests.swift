@@ -1,9 +1,8 @@
 import FakeKubernetes
-import KubernetesObjects
 import Membership
 import Testing
 
-@testable import AddOnControllers
+@testable import Rules
 
 private let name = "kube-system/kube-dns"
 

@@ -1,14 +1,12 @@
 import Basics
-import ControllerKit
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerCase {
   static let drain = ControllerCase(

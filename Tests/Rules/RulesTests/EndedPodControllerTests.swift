@@ -1,8 +1,7 @@
 import FakeKubernetes
-import KubernetesObjects
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerBench {
   fileprivate func addEndedPod(_ name: String, of owner: String, _ phase: String, _ reason: String)

@@ -1,8 +1,7 @@
-import KubernetesObjects
 import Projections
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 @Suite("Pods whose start fails because of their machine")
 struct FailedStartTests {

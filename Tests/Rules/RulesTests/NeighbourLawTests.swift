@@ -1,14 +1,11 @@
-import ControllerLoop
+import Basics
 import FakeKubernetes
 import Foundation
-import KubernetesObjects
+import Kubernetes
 import Membership
-import NetworkPolicies
-import PlainText
 import Testing
 
-@testable import AddOnControllers
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerCase {
   fileprivate static let enforcedPolicy = ControllerCase(

@@ -1,12 +1,10 @@
 import Basics
-import ControllerKit
 import FakeKubernetes
-import KubernetesObjects
 import Membership
 import Platform
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerCase {
   static let nodes = ControllerCase(

@@ -1,4 +1,4 @@
-import KubernetesObjects
+import Rules
 import Testing
 
 @Suite struct ObjectListTests {

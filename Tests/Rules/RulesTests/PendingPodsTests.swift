@@ -4,8 +4,7 @@ import Membership
 import Projections
 import Testing
 
-@testable import KubernetesObjects
-@testable import NodeControllers
+@testable import Rules
 
 @Suite("Pods that wait for the cluster")
 struct PendingPodsTests {

@@ -1,10 +1,8 @@
 import Basics
-import KubernetesObjects
 import Membership
-import Replication
 import Testing
 
-@testable import ControllerKit
+@testable import Rules
 
 @Suite struct ReconciliationTests {
   /// Deletes all ConfigMaps.

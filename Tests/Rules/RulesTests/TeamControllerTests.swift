@@ -1,11 +1,9 @@
 import Basics
 import FakeKubernetes
-import KubernetesObjects
 import Membership
-import PlainText
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 private let label = "pod-security.kubernetes.io/enforce"
 

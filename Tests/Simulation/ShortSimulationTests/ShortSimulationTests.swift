@@ -1,9 +1,8 @@
-import FailoverSimulator
 import Simulator
 import Testing
 
 /// A few seeds of each simulated world. The other targets of this directory search many seeds, so
-/// `tools/optimised-tests` builds them with optimisation.
+/// The part `simulation` builds them with optimisation.
 @Suite("A short simulation") struct ShortSimulationTests {
   @Test("The membership keeps its invariants", arguments: UInt64(1)...4)
   func membership(seed: UInt64) {

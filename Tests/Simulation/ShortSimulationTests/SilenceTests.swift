@@ -1,7 +1,6 @@
 import Basics
 import Membership
 import Projections
-import Scenarios
 import Simulator
 import Testing
 

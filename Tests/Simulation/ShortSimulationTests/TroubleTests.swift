@@ -2,7 +2,6 @@ import Basics
 import Membership
 import Projections
 import Replication
-import Scenarios
 import Simulator
 import Testing
 

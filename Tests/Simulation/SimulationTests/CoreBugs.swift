@@ -1,4 +1,3 @@
-import Schema
 import Simulator
 
 @testable import Membership

@@ -1,4 +1,3 @@
-import FailoverSimulator
 import Simulator
 import Testing
 

@@ -1,10 +1,8 @@
-import Schema
-import Simulator
 import Testing
 
 @testable import Membership
 @testable import Replication
-@testable import Scenarios
+@testable import Simulator
 
 @Suite("The log records which nodes are in contact")
 struct HealthInvariantTests {

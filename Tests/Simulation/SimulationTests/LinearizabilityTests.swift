@@ -1,5 +1,4 @@
 import Basics
-import Linearizability
 import Membership
 import Simulator
 import Testing

@@ -1,9 +1,8 @@
 import Membership
 import Raft
-import Simulator
 import Testing
 
-@testable import Scenarios
+@testable import Simulator
 
 @Suite("Disks restored from older snapshots")
 struct RestoredTests {

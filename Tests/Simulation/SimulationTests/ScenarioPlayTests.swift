@@ -1,7 +1,6 @@
-import Simulator
 import Testing
 
-@testable import Scenarios
+@testable import Simulator
 
 @Suite struct ScenarioPlayTests {
   @Test("Known bugs of other implementations do not occur", arguments: Scenario.all)

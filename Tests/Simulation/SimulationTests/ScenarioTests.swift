@@ -1,8 +1,7 @@
 import Membership
-import Simulator
 import Testing
 
-@testable import Scenarios
+@testable import Simulator
 
 @Suite struct ScenarioTests {
   @Test("Three nodes that join one after the other all become voters", arguments: 1...5)

@@ -5,7 +5,6 @@ import Membership
 import Raft
 import Testing
 
-@testable import Scenarios
 @testable import Simulator
 
 @Suite("Bugs that need a scripted sequence of faults")

@@ -1,7 +1,6 @@
-import Simulator
 import Testing
 
-@testable import Scenarios
+@testable import Simulator
 
 extension ScriptedWorld {
   /// Ends all faults, and expects that no invariant was or is broken.

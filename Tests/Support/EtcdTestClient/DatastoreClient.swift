@@ -1,7 +1,7 @@
 // A client of the datastore that sends what tests need.
 
 package import Datastore
-import EtcdAPI
+import DatastoreServer
 import NIOCore
 
 package struct DatastoreClient: Sendable {

@@ -1,6 +1,6 @@
 // Calls with any number of messages, such as watches. `GRPCClient` has none.
 
-import EtcdAPI
+import DatastoreServer
 import NIOCore
 import NIOHPACK
 import NIOHTTP2

@@ -1,7 +1,7 @@
 // A client that watches keys.
 
 package import Datastore
-import EtcdAPI
+import DatastoreServer
 
 /// What a client sends in a watch call.
 package enum WatchCommand: Sendable {

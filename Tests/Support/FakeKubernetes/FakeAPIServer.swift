@@ -1,7 +1,7 @@
-package import KubernetesClient
-package import KubernetesObjects
-package import PlainText
+package import Basics
+package import Kubernetes
 package import Platform
+package import Rules
 
 /// An API server in memory, which can refuse, delay and conflict.
 ///

@@ -1,6 +1,6 @@
-import KubernetesClient
-import KubernetesObjects
-import PlainText
+import Basics
+import Kubernetes
+import Rules
 
 /// The objects of a `FakeAPIServer` as JSON, with their history.
 struct FakeStore: Sendable {

@@ -2,39 +2,64 @@
 /// more must change a table, where reviewers see it.
 enum Architecture {
   struct Target {
-    let layer: String
     let name: String
+    /// Its own directory, and those that it has in the features.
+    let directories: [String]
     let uses: Set<String>
+    /// Whether it stands in the manifest's list of those without I/O.
+    let isPure: Bool
   }
 
-  /// The targets of Sources/, in the order of the manifest.
+  /// The Swift targets of Sources/, in the order of the manifest.
   static let targets: [Target] = {
-    let manifest = PackageFiles.file("Package.swift")?.lines.map(\.text).joined() ?? ""
-    return manifest.matches(of: /"Sources\/(\w+)\/([\w-]+)"(?:,\s*\[([^\]]*)\])?/).map { match in
-      let uses = (match.3 ?? "").matches(of: /"([^"]+)"/).map { String($0.1) }
-      return Target(layer: String(match.1), name: String(match.2), uses: Set(uses))
+    let manifest = PackageFiles.text(of: "Package.swift") ?? ""
+    let pureEnd = manifest.firstRange(of: "let impure")?.lowerBound ?? manifest.startIndex
+    let starts = manifest.matches(of: /"([\w-]+)",\s*"(Sources\/[^"]+)"(?:,\s*\[([^\]]*)\])?/)
+    func words(_ list: Substring?) -> [String] {
+      (list ?? "").matches(of: /"([^"]+)"/).map { String($0.1) }
+    }
+    return starts.map { start in
+      let rest = manifest[start.range.upperBound...]
+      let end = rest.firstMatch(of: /library\(|program\(|tests\(/)?.range.lowerBound
+      let parts = rest[..<(end ?? rest.endIndex)].matches(of: /"(\w+)",\s*of: \[([^\]]*)\]/)
+      let directories = parts.flatMap { part in
+        words(part.2).map { "Sources/Features/\($0)/\(part.1)/" }
+      }
+      return Target(
+        name: String(start.1), directories: [start.2 + "/"] + directories,
+        uses: Set(words(start.3)), isPure: start.range.lowerBound < pureEnd)
     }
   }()
 
-  /// The layers that have no I/O, so that they import no module of the system.
-  static let pureLayers: Set<String> = ["Core", "Simulation"]
+  /// Returns the target that compiles a file; nil if none does.
+  static func target(of path: String) -> Target? {
+    // `Lifecycle` lies within `Agent`, and stands before it.
+    targets.first { $0.directories.contains(where: path.hasPrefix) }
+  }
 
-  static let allowedImports: [String: Set<String>] = Dictionary(
-    uniqueKeysWithValues: targets.map { target in
-      // Basics takes the calendar and the text of IP addresses from the system. Schema needs
-      // Foundation only for `Data`, which generated code uses.
-      let isPure = pureLayers.contains(target.layer) && !["Basics", "Schema"].contains(target.name)
-      let system = isPure ? [] : ["Dispatch", "Foundation", "FoundationEssentials", "Glibc"]
-      return (target.name, target.uses.union(system + ["Synchronization"]))
-    })
+  /// What each target lists, and all that those may import.
+  static let usableModules: [String: Set<String>] = targets.reduce(into: [:]) { usable, target in
+    usable[target.name] = target.uses.union(target.uses.flatMap { usable[$0] ?? [] })
+  }
 
-  /// Modules that only one file may import.
-  static let onlyImporters = ["Agent": "Sources/Programs/muster/AgentCommand.swift"]
+  /// Returns the modules that a file of a target may import.
+  static func allowedImports(of path: String, in target: Target) -> Set<String> {
+    // Basics takes the calendar and the text of IP addresses from the system. The schema needs
+    // Foundation only for `Data`, which generated code uses.
+    let isPure = target.isPure && target.name != "Basics" && !path.contains("/Schema/")
+    let system = isPure ? [] : ["Dispatch", "Foundation", "FoundationEssentials", "Glibc"]
+    return usableModules[target.name, default: []].union(system + ["Synchronization"])
+      .filter { importers[$0]?.contains(where: path.contains) ?? true }
+  }
 
-  /// Words that a part of Sources/ must not have, except in some files.
+  /// Modules that only some files or directories may import.
+  static let importers =
+    wrappers.mapValues { [$0] }.merging(["Agent": ["/AgentCommand.swift", "/Fence.swift"]]) { $1 }
+
+  /// Words that files of Sources/ must not have. `within` and `except` are parts of their paths.
   struct Confinement {
     let words: [String]
-    let within: String
+    let within: [String]
     let except: [String]
     var looksIntoStrings = false
     let advice: String
@@ -45,28 +70,37 @@ enum Architecture {
     file.path.hasSuffix("Routes.swift") && file.lines.contains { $0.text == "extension API {" }
   }.map(\.path)
 
+  /// The directories whose code runs in the agent.
+  private static let agent = ["/Agent/", "/Features/Kit/", "/Services/"]
+
   static let confinements =
     [
       Confinement(
-        words: ["Task {", "Task(", "Task.detached"], within: "Sources/Agent/",
-        except: ["/HTTPServer.swift"],
+        words: ["Task {", "Task(", "Task.detached"], within: agent,
+        except: ["/HTTPServer.swift", "/PodPause.swift"],
         advice: "a task needs an owner: a service, a task group or OwnedTasks"),
       Confinement(
         words: ["RunningNode", "SystemClock", "MonotonicClock", "Task.sleep"],
-        within: "Sources/Agent/NodeServices/",
-        except: ["/Services.swift", "/Services+Failover.swift"],
+        within: ["/Services/"],
+        except: [
+          // These make the services.
+          "/Services.swift", "/Services+Failover.swift",
+          // These are no services: commands, routes and state that belong to the running node.
+          "/MachineFencer", "/FloatingAddresses", "/HeldAddresses.swift", "/Routes+Failover.swift",
+          "/FailoverObservations.swift",
+        ],
         advice: "a service gets what it reads, and a clock"),
       Confinement(
         words: ["SystemClock", "MonotonicClock", "Task.sleep", "Timestamp.now", "LocalMachine"],
-        within: "Sources/Agent/Lifecycle/", except: [],
+        within: ["/Lifecycle/"], except: ["/Changes/"],
         advice: "an act reaches the time and the machine only through its access to the node"),
       Confinement(
-        words: ["\"/v1/"], within: "Sources/", except: ["/API.swift"] + routeFiles,
+        words: ["\"/v1/"], within: ["Sources/"], except: ["/API.swift"] + routeFiles,
         looksIntoStrings: true,
         advice: "routes are declared in API.swift, or in the one file of their feature"),
       Confinement(
         words: [#"== "on""#, #"!= "on""#, #"== "off""#, #"!= "off""#, #""on")"#],
-        within: "Sources/",
+        within: ["Sources/"],
         except: [
           // These define the types of settings, and their defaults.
           "/SettingType.swift", "/DiskReserve.swift", "/ArchiveEvent.swift",
@@ -77,14 +111,15 @@ enum Architecture {
         looksIntoStrings: true,
         advice: "read a setting by its row's type, and write a switch with Setting(_:isOn:)"),
       Confinement(
-        words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: "Sources/Agent/",
-        except: [],
+        words: ["ChildProcess.start", "ChildProcess.spawn", "waitpid"], within: agent,
+        // This runs in the command `digest-folder`.
+        except: ["/DirectoryDigest.swift"],
         advice: "the agent runs programs through LocalMachine"),
       Confinement(
         words: [
           "FileSystem.names", "FileSystem.text", "try? PathReader.names",
           "try? FileManager.default.contentsOfDirectory",
-        ], within: "Sources/",
+        ], within: ["Sources/"],
         except: [
           // These use the names only for a message.
           "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DataDirectory+Disks.swift",
@@ -92,7 +127,7 @@ enum Architecture {
         ],
         advice: "what cannot be read is not empty: use PathReader, and handle its error"),
       Confinement(
-        words: ["ProcFiles.text"], within: "Sources/",
+        words: ["ProcFiles.text"], within: ["Sources/"],
         except: [
           // These use the text only for a message.
           "/DoctorProcesses.swift", "/DoctorFiles.swift", "/DoctorFactCollector.swift",
@@ -102,75 +137,78 @@ enum Architecture {
           "/PendingIntent.swift",
         ],
         advice: "what cannot be read is not missing: use ProcFiles.read, and handle its error"),
-    ]
-    + (features.map { "Sources/Agent/\($0)/" }
-    + ["Volumes", "PodNetwork"].map { "Sources/Kubernetes/\($0)/" }
-    + ["Sources/Node/ObjectArchive/"]).map {
       Confinement(
         words: ["ProcFiles.read", "NIOThreadPool"],
-        within: $0, except: [],
-        advice: "LocalMachine tells what is not there from what could not be read, in time")
-    }
+        within: targets.filter { features.contains($0.name) }.flatMap(\.directories) + ["/Kernel/"],
+        except: [],
+        advice: "LocalMachine tells what is not there from what could not be read, in time"),
+    ]
 
   /// The targets that each have one feature of the agent.
   static let features = targets.map(\.name).filter { $0.hasSuffix("Feature") }
 
-  /// The targets that may read clocks and random numbers; the others get them from their callers.
-  /// The two programs only measure how long a person waits.
-  static let impureTargets: Set<String> = [
-    "Platform", "NodeOptions", "AgentAPI", "WorkerProxy", "NodeServices", "NodeRuntime",
-    "NodeCommands", "AgentServer", "Backup", "Simulator",
-    "muster", "muster-sim",
-  ]
+  /// The directories that may read clocks and random numbers; the others get them from their
+  /// callers. The two programs only measure how long a person waits.
+  static let impureDirectories =
+    targets.filter { ["Platform", "muster", "Simulator", "muster-sim"].contains($0.name) }
+    .flatMap(\.directories)
+    + ["/Node/Options/", "/Node/API/", "/WorkerProxy/", "/Services/"]
+    + ["Runtime", "Operations", "Server", "ReadOnlyAPI", "MicroK8s"].map { "/Agent/\($0)/" }
 
   /// The targets that other packages can use. Only they have public declarations.
   static let libraries: Set<String> = ["Raft"]
 
-  /// The targets that wrap C libraries, and the modules that they wrap.
-  static let wrappers: [String: String] = ["LMDB": "CLMDB", "YAML": "CYAML", "Zlib": "CZlib"]
+  /// The C libraries, and the directory or file that wraps each.
+  static let wrappers = [
+    "CLMDB": "/Platform/LMDB/", "CYAML": "/Platform/YAML/", "CZlib": "/Zlib.swift",
+  ]
 
   /// The other files that may use pointers, and why they must.
   static let pointerFiles: [String: String] = [
-    "Sources/Storage/EventLog/ChainHash.swift": "hashes millions of entries without copying them",
-    "Sources/Storage/EventLog/LogWriter.swift": "starts a thread: pthread_create takes a pointer",
-    "Sources/Core/Datastore/Bytes.swift": "compares and copies keys and values in one piece",
-    "Sources/Storage/DatastoreStorage/RecordDirectories.swift":
+    "Sources/Core/EventLog/ChainHash.swift": "hashes millions of entries without copying them",
+    "Sources/Core/EventLog/LogWriter.swift": "starts a thread: pthread_create takes a pointer",
+    "Sources/Datastore/Store/Bytes.swift": "compares and copies keys and values in one piece",
+    "Sources/Datastore/Server/Files/RecordDirectories.swift":
       "files need system calls, which take pointers",
-    "Sources/Storage/DatastoreStorage/RequestLog+Restore.swift":
+    "Sources/Datastore/Server/Files/RequestLog+Restore.swift":
       "files need system calls, which take pointers",
-    "Sources/Network/Transport/Links/SideConnection.swift": "asks NIO for a channel's socket",
-    "Sources/Agent/AgentServer/HTTP/DroppableConnections.swift": "extends the life of NIO's writer",
-    "Sources/Kubernetes/Volumes/VolumeDirectories+Reading.swift":
+    "Sources/Base/Transport/Links/SideConnection.swift": "asks NIO for a channel's socket",
+    "Sources/Agent/Server/HTTP/DroppableConnections.swift": "extends the life of NIO's writer",
+    "Sources/Features/Volumes/Agent/Directories/VolumeDirectories+Reading.swift":
       "a read that passes the cache needs an aligned buffer",
-    "Sources/Platform/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
-    "Sources/Network/Certificates/KubernetesCA+Derived.swift":
+    "Sources/Base/Platform/ServiceNotification.swift": "sockaddr_un has no other initialiser",
+    "Sources/Base/Transport/Certificates/KubernetesCA+Derived.swift":
       "a key's bytes are only lent through a pointer",
-    "Sources/Kubernetes/Volumes/Copying/DirectoryReader.swift": "reads gigabytes into one block",
-    "Sources/Kubernetes/Volumes/Copying/DirectoryChange.swift": "lends that block",
-    "Sources/Kubernetes/Volumes/Copying/DirectoryWriter.swift": "compares it page by page",
-    "Sources/Kubernetes/Volumes/Copying/ChangeStream.swift": "passes it through stdio",
-    "Sources/Kubernetes/Volumes/Copying/OpenDirectory.swift": "readdir(3) gives pointers",
-    "Sources/Kubernetes/Volumes/Copying/CopyManifest.swift": "loads millions of numbers in a pause",
-    "Sources/Node/ObjectArchive/AuditTrail.swift": "searches megabytes with memchr(3)",
-    "Sources/Platform/Platform/RouteNotices.swift": "bind(2) takes a pointer",
-    "Sources/Platform/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
-    "Sources/Kubernetes/PodNetwork/FloatingAddress.swift": "passes structures to the kernel",
-    "Sources/Platform/Platform/Machine/OwnThread.swift": "pthread_create takes a pointer",
-    "Sources/Platform/Platform/Machine/PathReader.swift": "readdir(3) returns a pointer",
-    "Sources/Platform/Platform/FileSystem.swift": "write(2) takes a pointer",
-    "Sources/Network/Proxy/Socket.swift": "the proxy's system calls take pointers",
-    "Sources/Network/Proxy/ProxyReactor+Bytes.swift":
+    "Sources/Features/Volumes/Agent/Copying/DirectoryReader.swift":
+      "reads gigabytes into one block",
+    "Sources/Features/Volumes/Agent/Copying/DirectoryChange.swift": "lends that block",
+    "Sources/Features/Volumes/Agent/Copying/DirectoryWriter.swift": "compares it page by page",
+    "Sources/Features/Volumes/Agent/Copying/ChangeStream.swift": "passes it through stdio",
+    "Sources/Features/Volumes/Agent/Copying/OpenDirectory.swift": "readdir(3) gives pointers",
+    "Sources/Features/Volumes/Agent/Copying/CopyManifest.swift":
+      "loads millions of numbers in a pause",
+    "Sources/Features/Undo/Agent/Archive/AuditTrail.swift": "searches megabytes with memchr(3)",
+    "Sources/Base/Platform/RouteNotices.swift": "bind(2) takes a pointer",
+    "Sources/Base/Platform/DatagramSocket.swift": "bind(2) takes a pointer",
+    "Sources/Features/Network/Kernel/FloatingAddress.swift": "passes structures to the kernel",
+    "Sources/Base/Platform/Machine/OwnThread.swift": "pthread_create takes a pointer",
+    "Sources/Base/Platform/Machine/PathReader.swift": "readdir(3) returns a pointer",
+    "Sources/Base/Platform/FileSystem.swift": "write(2) takes a pointer",
+    "Sources/Base/Transport/Proxy/Socket.swift": "the proxy's system calls take pointers",
+    "Sources/Base/Transport/Proxy/ProxyReactor+Bytes.swift":
       "bytes between two sockets pass through one buffer, without a copy to an array",
-    "Sources/Network/Proxy/ProxyReactor+Sessions.swift": "uses that buffer for the first bytes",
-    "Sources/Network/Proxy/ProxySession.swift": "keeps the bytes that a socket did not accept",
-    "Sources/Platform/Platform/LogOutput.swift":
+    "Sources/Base/Transport/Proxy/ProxyReactor+Sessions.swift":
+      "uses that buffer for the first bytes",
+    "Sources/Base/Transport/Proxy/ProxySession.swift":
+      "keeps the bytes that a socket did not accept",
+    "Sources/Base/Platform/LogOutput.swift":
       "writes a line to standard error in one system call",
-    "Sources/Agent/Agent/Restart.swift":
+    "Sources/Agent/Restart.swift":
       "passes a program's arguments as pointers",
-    "Sources/Node/NodeOptions/ThisMachine.swift": "asks a socket for the default route's address",
-    "Sources/Agent/AgentServer/HTTP/PendingConnections.swift":
+    "Sources/Node/Options/ThisMachine.swift": "asks a socket for the default route's address",
+    "Sources/Agent/Server/HTTP/PendingConnections.swift":
       "only a pointer leads to the descriptor of a connection",
-    "Sources/Node/NodeFiles/DataDirectory.swift":
+    "Sources/Node/Files/DataDirectory.swift":
       "locks and durable files need system calls, which take pointers",
   ]
 

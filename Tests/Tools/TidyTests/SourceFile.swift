@@ -15,9 +15,12 @@ struct SourceFile {
   /// The path from the root of the package.
   let path: String
   let lines: [Line]
+  /// The target of a file in Sources, such as Raft for `Sources/Core/Raft/Entry.swift`.
+  let target: String?
 
   init(path: String, text: String) {
     self.path = path
+    target = Architecture.target(of: path)?.name
     var inLongLiteral = false
     var lines: [Line] = []
     for text in text.split(separator: "\n", omittingEmptySubsequences: false) {
@@ -27,12 +30,6 @@ struct SourceFile {
     }
     if lines.last?.text.isEmpty == true { lines.removeLast() }
     self.lines = lines
-  }
-
-  /// The target of a file in Sources, such as Raft for `Sources/Core/Raft/Entry.swift`.
-  var target: String? {
-    let parts = path.split(separator: "/")
-    return parts.count > 3 && parts[0] == "Sources" ? String(parts[2]) : nil
   }
 
   var isGenerated: Bool { path.hasSuffix(".pb.swift") }
@@ -94,10 +91,11 @@ enum PackageFiles {
   private static let sources = files(below: ["Sources", "Tests"])
 
   static func file(_ path: String) -> SourceFile? {
-    guard let text = try? String(contentsOf: root.appending(path: path), encoding: .utf8) else {
-      return nil
-    }
-    return SourceFile(path: path, text: text)
+    text(of: path).map { SourceFile(path: path, text: $0) }
+  }
+
+  static func text(of path: String) -> String? {
+    try? String(contentsOf: root.appending(path: path), encoding: .utf8)
   }
 
   private static func files(below directories: [String]) -> [SourceFile] {

@@ -20,19 +20,17 @@ enum SourceRules {
     let modules = file.lines.compactMap { line in
       importedModule(line.code).map { (line: line.number, module: $0) }
     }
-    guard let target = file.target else {
-      return modules.filter { Architecture.wrappers.values.contains($0.module) }.map {
+    guard file.path.hasPrefix("Sources/") else {
+      return modules.filter { Architecture.wrappers[$0.module] != nil }.map {
         RuleViolation(file, $0.line, "only its wrapper imports \($0.module)")
       }
     }
-    guard let allowed = Architecture.allowedImports[target] else {
-      return [RuleViolation(file, 1, "the target \(target) is not in Package.swift")]
+    guard let target = Architecture.target(of: file.path) else {
+      return [RuleViolation(file, 1, "no target of Package.swift has this directory")]
     }
-    return modules.filter {
-      !allowed.contains($0.module)
-        || Architecture.onlyImporters[$0.module] ?? file.path != file.path
-    }.map {
-      RuleViolation(file, $0.line, "\(target) may not import \($0.module)")
+    let allowed = Architecture.allowedImports(of: file.path, in: target)
+    return modules.filter { !allowed.contains($0.module) }.map {
+      RuleViolation(file, $0.line, "this file may not import \($0.module)")
     }
   }
 
@@ -52,7 +50,9 @@ enum SourceRules {
   }
 
   static func clocksAndRandomness(_ file: SourceFile) -> [RuleViolation] {
-    guard let target = file.target, !Architecture.impureTargets.contains(target) else { return [] }
+    guard let target = file.target,
+      !Architecture.impureDirectories.contains(where: file.path.contains)
+    else { return [] }
     let sources = [
       "Date()", "Date.now", "ContinuousClock", "SuspendingClock", "DispatchTime", "NIODeadline.now",
       "clock_gettime", "gettimeofday", "SystemRandomNumberGenerator", "UUID()", "getrandom",
@@ -70,7 +70,8 @@ enum SourceRules {
   /// Finds words that only some targets or files may have.
   static func confined(_ file: SourceFile) -> [RuleViolation] {
     Architecture.confinements.filter { rule in
-      file.path.hasPrefix(rule.within) && !rule.except.contains { file.path.hasSuffix($0) }
+      file.target != nil && rule.within.contains(where: file.path.contains)
+        && !rule.except.contains(where: file.path.contains)
     }.flatMap { rule in
       file.lines.filter { line in
         let text =
@@ -106,7 +107,7 @@ enum SourceRules {
   }
 
   static func pointers(_ file: SourceFile) -> [RuleViolation] {
-    guard let target = file.target, Architecture.wrappers[target] == nil,
+    guard file.target != nil, !Architecture.wrappers.values.contains(where: file.path.contains),
       Architecture.pointerFiles[file.path] == nil
     else {
       return []
@@ -115,10 +116,7 @@ enum SourceRules {
       ["Unsafe", "unsafe", "OpaquePointer", "Unmanaged", "withExtendedLifetime"]
         .contains(where: $0.code.contains) && !$0.code.contains("nonisolated(unsafe)")
     }.map {
-      RuleViolation(
-        file, $0.number,
-        "only \(Architecture.wrappers.keys.sorted()) and Architecture.pointerFiles may use pointers"
-      )
+      RuleViolation(file, $0.number, "only Architecture.wrappers and pointerFiles use pointers")
     }
   }
 

@@ -139,15 +139,18 @@ import Testing
     #expect(SourceRules.lengths(long).count == 1)
   }
 
-  @Test("A target uses only targets before it, and the layers do not mix")
-  func layersAreOrdered() {
+  @Test("A target uses only targets before it, and a pure one only pure ones")
+  func targetsAreOrdered() {
     let targets = Architecture.targets
-    #expect(targets.count > 30, "the targets of the manifest were not found")
+    #expect(targets.count > 20, "the targets of the manifest were not found")
+    let pure = targets.filter(\.isPure).map(\.name)
+    #expect(Set(pure).isSuperset(of: ["Raft", "Membership", "Projections", "Rules"]))
+    let pureModules = Set(pure + ["DequeModule", "HashTreeCollections", "SwiftProtobuf"])
     for (position, target) in targets.enumerated() {
       let later = target.uses.intersection(targets[position...].map(\.name))
       #expect(later.isEmpty, "Package.swift: \(target.name) uses \(later), which stand after it")
-      let ended = targets[..<position].map(\.layer).drop { $0 != target.layer }
-      #expect(ended.allSatisfy { $0 == target.layer }, "\(target.name) stands outside its layer")
+      let usable = Architecture.usableModules[target.name, default: []]
+      #expect(!target.isPure || usable.isSubset(of: pureModules), "\(target.name)")
     }
   }
 
@@ -159,7 +162,7 @@ import Testing
       let path = "/v1/status"
       tasks.addTask { await clock.sleep(pause) }  // "/v1/status"
       """
-    let planted = SourceFile(path: "Sources/Agent/NodeServices/Planted.swift", text: code)
+    let planted = SourceFile(path: "Sources/Agent/Services/Planted.swift", text: code)
     #expect(SourceRules.confined(planted).map(\.line) == [1, 2, 3])
     for violation in PackageFiles.swiftFiles.flatMap(SourceRules.confined) {
       Issue.record("\(violation)")
@@ -183,14 +186,14 @@ import Testing
     #expect(Architecture.features.count >= 4)
     for target in Architecture.targets where Architecture.features.contains(target.name) {
       #expect(
-        target.uses.isDisjoint(with: Architecture.features + ["NodeRuntime"]), "\(target.name)")
+        target.uses.isDisjoint(with: Architecture.features + ["Agent"]), "\(target.name)")
     }
   }
 
   @Test("An error of a call that waits is dropped only with a reason")
   func droppedErrorsHaveReasons() {
     let code = "try? await ask()\n// It is asked again.\ntry? await ask()"
-    let planted = SourceFile(path: "Sources/Agent/NodeServices/Planted.swift", text: code)
+    let planted = SourceFile(path: "Sources/Agent/Services/Planted.swift", text: code)
     #expect(SourceRules.droppedErrors(planted).map(\.line) == [1])
     for violation in PackageFiles.swiftFiles.flatMap(SourceRules.droppedErrors) {
       Issue.record("\(violation)")
@@ -214,7 +217,7 @@ import Testing
 
   @Test("Generated code is in one folder and marked as generated")
   func generatedCodeIsMarked() throws {
-    let directory = "Sources/Core/Schema/Generated/"
+    let directory = "Sources/Core/Replication/Schema/Generated/"
     let generated = PackageFiles.textFiles.filter(\.isGenerated)
     #expect(!generated.isEmpty)
     for file in generated {

@@ -10,14 +10,11 @@
 // Other changes have no such file. Before their commit they have not happened: peers repeat their
 // notice, or the operator the command.
 
-import AgentAPI
-import Hooks
+import Kubernetes
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
-import WorkerProxy
 
 /// What a change does, in order.
 struct ChangePlan {

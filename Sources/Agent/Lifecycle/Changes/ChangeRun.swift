@@ -1,14 +1,11 @@
-import AgentAPI
-import Certificates
+import Basics
 import EventLog
-import Hooks
+import Kubernetes
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
-import WorkerProxy
+import Transport
 
 /// One run of a plan: what each step does, and what steps pass on to later ones.
 struct ChangeRun {

@@ -1,7 +1,5 @@
-package import AgentAPI
 package import Logging
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 import Platform
 import Synchronization
 

@@ -1,8 +1,7 @@
-import AgentAPI
-import Certificates
-package import Hooks
 import Logging
+package import NodeKit
 package import Platform
+import Transport
 
 /// A step of a change. Each can be repeated, and leaves its files durable before the next begins.
 enum ChangeStep {

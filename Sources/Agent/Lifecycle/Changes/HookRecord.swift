@@ -1,11 +1,9 @@
 // Changes that no log of this node records are stored for its hooks before they happen.
 
-package import AgentAPI
-import EventHistory
-package import Hooks
+package import Basics
 import Membership
-import NodeFiles
-package import PlainText
+package import NodeKit
+import Replay
 
 /// What `hooks.json` must know of a change.
 enum HookRecord {

@@ -1,20 +1,16 @@
 // Creates a node's identity, cluster and log in its data directory. Each step is complete before
 // the next begins, and the next start finishes interrupted ones.
 
-import AgentAPI
 import Basics
-import Certificates
-import DatastoreNode
+import DatastoreServer
 import EventLog
-import Hooks
 import Membership
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 package import Platform
 import Raft
 import Replication
-import Schema
 import Synchronization
+import Transport
 
 /// The files with which a node begins, and their way into place.
 package enum InitialNodeFiles {

@@ -1,9 +1,8 @@
 // A join and a leave are written down before the cluster is asked, and until their plan has ended.
 
-package import AgentAPI
 package import Logging
 import Membership
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// The content of the file of a `PendingIntent`.

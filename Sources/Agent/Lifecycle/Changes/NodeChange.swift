@@ -1,16 +1,12 @@
 // A change of this node's cluster, role or keys, as a value. `ChangePlan.swift` has the steps of
 // each, and `ChangeRunner` carries them out.
 
-package import AgentAPI
-import Basics
-package import Certificates
-import EventHistory
-package import Hooks
+package import Basics
 package import Membership
-package import NodeFiles
-package import NodeOptions
-package import PlainText
+package import NodeKit
 import Platform
+import Replay
+package import Transport
 
 /// Everything that changes node.json, or replaces the node's log or its Kubernetes CA.
 package enum NodeChange {

@@ -1,15 +1,14 @@
 import Basics
 import Datastore
-import DatastoreNode
-import EventHistory
+import DatastoreServer
 import EventLog
 package import Membership
 import NIOPosix
-import NodeFiles
+import NodeKit
 package import Platform
 import Raft
+import Replay
 import Replication
-import Schema
 
 /// The log that a recovery writes beside the old one: the same events, `cluster.recovered`, and a
 /// copy of the datastore.

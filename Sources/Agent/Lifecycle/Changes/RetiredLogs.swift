@@ -4,7 +4,7 @@
 import Basics
 import FoundationEssentials
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// A change that replaces a node's log.

@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// An invitation that the log may not have yet, with its secrets.
 struct InvitationDraft: Sendable {

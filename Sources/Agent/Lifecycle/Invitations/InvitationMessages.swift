@@ -1,5 +1,4 @@
 import Basics
-import PlainText
 import Platform
 
 /// What `muster add-node` says if it refuses. `muster/InvitationText` has its output.

@@ -1,11 +1,8 @@
-package import AgentAPI
 import Basics
 package import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+package import NodeKit
 import Platform
-import Schema
+import Replication
 
 /// The steps of `muster add-node`.
 ///

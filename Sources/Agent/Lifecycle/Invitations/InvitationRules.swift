@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 
 /// Decides what an invitation admits. Whether its secret is still free is up to the leader, in
 /// `Cluster.decide`.

@@ -1,11 +1,9 @@
-package import AgentAPI
 package import Basics
 import Logging
 package import Membership
-import NodeFiles
-import NodeOptions
+package import NodeKit
 import Platform
-import Schema
+import Replication
 
 /// The steps of the server that a machine asks to join. `AdmissionRules` decide.
 package struct Admission: Sendable {

@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// What a server says to a machine that asks to join. The operator reads it on that machine.
 enum AdmissionMessages {

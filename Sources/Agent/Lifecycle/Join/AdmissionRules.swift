@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// Decides whether a machine may join, from its request, the cluster and what was observed.
 ///

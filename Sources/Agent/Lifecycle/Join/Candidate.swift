@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// A machine that asks to join, with its request checked for form.
 struct Candidate: Sendable {

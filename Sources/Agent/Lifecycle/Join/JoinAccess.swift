@@ -1,7 +1,6 @@
-package import AgentAPI
 package import Basics
 package import Membership
-package import NodeChanges
+package import NodeKit
 
 /// What a machine needs to join a cluster.
 package protocol JoinAccess: ActingNode {

@@ -1,8 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 
 /// What `muster join` says.
 enum JoinMessages {

@@ -1,9 +1,6 @@
-package import AgentAPI
 import Basics
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
+package import NodeKit
 import Platform
 import Projections
 

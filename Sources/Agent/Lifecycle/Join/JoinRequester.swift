@@ -1,9 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 
 /// The part of a join in which the machine talks to the server: it verifies the server, makes a dry

@@ -1,8 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeChanges
-import PlainText
+import NodeKit
 
 /// What a machine decides by itself, before and while it asks to join.
 enum JoinRules {

@@ -1,7 +1,7 @@
-package import AgentAPI
+package import Basics
 package import Membership
-package import PlainText
-package import Schema
+package import NodeKit
+package import Replication
 
 /// What a server needs to take a node out, or to end its Kubernetes.
 package protocol DepartureAccess: ActingNode {

@@ -1,9 +1,9 @@
-import AgentAPI
 import Logging
 package import Membership
+import NodeKit
 import Platform
 import Projections
-package import Schema
+package import Replication
 
 /// Moves the pods and the clients of its API server off a node before it leaves, is removed, or
 /// changes its role. Afterwards its kubelet cannot end pods, and its API server has no datastore.

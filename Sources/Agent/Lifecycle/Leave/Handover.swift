@@ -1,8 +1,6 @@
-import AgentAPI
 import Basics
 package import Membership
-import NodeChanges
-import PlainText
+import NodeKit
 import Platform
 import Projections
 

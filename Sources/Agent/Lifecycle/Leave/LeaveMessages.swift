@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 
 /// What `muster leave` and `muster remove-node` say.
 enum LeaveMessages {

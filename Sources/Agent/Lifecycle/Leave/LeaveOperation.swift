@@ -1,12 +1,8 @@
-package import AgentAPI
 import Basics
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
-import PlainText
+package import NodeKit
 import Platform
-import Schema
+import Replication
 
 /// The steps of `muster leave`.
 ///

@@ -1,7 +1,6 @@
-import AgentAPI
 import Membership
-import NodeFiles
-import Schema
+import NodeKit
+import Replication
 
 /// Decides how a node gets out of its cluster. Whether the cluster can spare its vote is up to the
 /// leader, in `Cluster.decide`.

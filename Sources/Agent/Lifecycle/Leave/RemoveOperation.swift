@@ -1,8 +1,7 @@
-package import AgentAPI
 import Membership
-import NodeFiles
+package import NodeKit
 import Platform
-import Schema
+import Replication
 
 /// The steps of `muster remove-node`, on a server that stays.
 package struct RemoveOperation: Sendable {

@@ -1,7 +1,5 @@
-package import AgentAPI
 import Membership
-import NodeChanges
-import NodeFiles
+package import NodeKit
 import Platform
 package import Projections
 

@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 import Projections
 
 /// What `muster recover` and `muster rejoin` say. The advice before a recovery is `RecoveryGuide`.

@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 import Projections
 
 /// Chooses the members that a recovering node asks, and interprets their answers. `RecoveryPlan`

@@ -1,8 +1,5 @@
-package import AgentAPI
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
+package import NodeKit
 import Projections
 
 /// The steps of `muster rejoin`, on a node that a recovery went on without. Its key is never

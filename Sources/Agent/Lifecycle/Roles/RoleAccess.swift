@@ -1,4 +1,4 @@
-package import AgentAPI
+package import NodeKit
 
 /// What a server needs to change the role of a node.
 package protocol RoleAccess: DepartureAccess, AdmissionAccess {

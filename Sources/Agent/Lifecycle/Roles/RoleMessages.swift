@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 
 /// What `muster role` says.
 enum RoleMessages {

@@ -1,5 +1,5 @@
-import AgentAPI
 import Membership
+import NodeKit
 
 /// Decides what `muster role` has to do. Whether the cluster can spare a vote is up to the leader,
 /// in `Cluster.decide`.

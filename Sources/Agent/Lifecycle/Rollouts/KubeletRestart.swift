@@ -1,5 +1,5 @@
-package import AgentAPI
 package import Membership
+package import NodeKit
 
 /// What an operator should know before a kubelet starts again beside running pods.
 package enum KubeletRestart {

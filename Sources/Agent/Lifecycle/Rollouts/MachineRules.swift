@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 
 /// Decides which machines reboot or get another muster, and in which order.
 enum MachineRules {

@@ -1,6 +1,6 @@
-package import AgentAPI
 package import Basics
 package import Membership
+package import NodeKit
 
 /// What a server needs to begin, steer and follow a rollout.
 package protocol RolloutAccess: ActingNode {

@@ -1,9 +1,9 @@
-import AgentAPI
 import Basics
-import Controllers
 import Membership
+import NodeKit
 import Platform
-import Schema
+import Replication
+import Rules
 
 /// Asks the rules, and then every node that a plan concerns, before its rollout begins.
 struct RolloutChecker {

@@ -1,7 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import PlainText
+import NodeKit
 
 /// What `muster set`, `upgrade`, `restart`, `reboot` and `rollout` say.
 enum RolloutMessages {

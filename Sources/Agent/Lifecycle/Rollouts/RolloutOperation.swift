@@ -1,6 +1,5 @@
-package import AgentAPI
 package import Membership
-import NodeFiles
+package import NodeKit
 import Platform
 import Projections
 

@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// Decides whether a rollout may begin, and where a command takes one that is under way.
 enum RolloutRules {

@@ -1,10 +1,7 @@
-package import AgentAPI
 package import Basics
 package import Logging
 import Membership
-package import NodeChanges
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 package import Platform
 
 /// What every act may know of the node that carries it out. Each act names what else it needs in a

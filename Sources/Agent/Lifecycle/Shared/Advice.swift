@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// Returns a message with the advice to repeat the command, unless it has a next step of its own.
 func advisingRepetition(_ message: String) -> String {

@@ -1,5 +1,5 @@
 import Basics
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The time that a command has left, on its node's clock.

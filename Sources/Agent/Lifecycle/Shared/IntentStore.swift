@@ -1,5 +1,4 @@
-package import NodeChanges
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// Keeps a join or a leave from before its request until its last step.

@@ -1,9 +1,7 @@
-package import AgentAPI
 import Basics
 import Logging
 import Membership
-import NodeChanges
-package import NodeFiles
+package import NodeKit
 import Platform
 package import Projections
 

@@ -1,9 +1,6 @@
-package import AgentAPI
 import Basics
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+package import NodeKit
 import Projections
 
 /// Finds out which nodes reach each other. A control-plane node that nobody can dial would have a

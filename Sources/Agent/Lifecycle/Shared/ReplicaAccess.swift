@@ -1,8 +1,8 @@
-package import AgentAPI
 package import Basics
 package import Membership
+package import NodeKit
 package import Projections
-package import Schema
+package import Replication
 
 /// The log of a control-plane node, as acts use it.
 package protocol ReplicaAccess: Sendable {

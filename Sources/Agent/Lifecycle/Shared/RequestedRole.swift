@@ -1,5 +1,5 @@
 package import Membership
-import NodeFiles
+import NodeKit
 
 /// A role as operators name it. The log has an arbiter as a control-plane node that serves no
 /// Kubernetes API.

@@ -1,6 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
+import NodeKit
 
 /// Which versions of muster and Kubernetes may join, or take another role. In each rule, `action`
 /// is the rest of the message "cannot ...".

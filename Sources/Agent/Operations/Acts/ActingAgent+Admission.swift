@@ -1,14 +1,9 @@
-import AgentAPI
 import Basics
-import Hooks
 import Lifecycle
 import Membership
-import NodeFiles
-import NodeOptions
-import NodeRuntime
-import PlainText
+import NodeKit
 import Platform
-import Schema
+import Replication
 
 extension ActingAgent: AdmissionAccess {
   func isRunning(_ key: Digest, at address: Address) async -> Bool {

@@ -1,7 +1,6 @@
-import Certificates
 import Lifecycle
-import NodeRuntime
 import Platform
+import Transport
 
 extension ActingAgent: InvitationAccess {
   var certificateCheck: String { identity.pin }

@@ -1,16 +1,9 @@
-import AgentAPI
 import Basics
-import Certificates
-import Components
-import Distribution
-import Hooks
+import Kubernetes
 import Lifecycle
 import Membership
 import NIOCore
-import NodeChanges
-import NodeFiles
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
 import Transport
 

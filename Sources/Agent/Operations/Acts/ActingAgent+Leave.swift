@@ -1,22 +1,13 @@
-import AgentAPI
-import Components
-import ControllerKit
-import ControllerLoop
-import Hooks
-import KubernetesClient
-import KubernetesObjects
+import Basics
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Logging
 import Membership
-import NodeChanges
-import NodeControllers
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
-import PlainText
 import Platform
-import Schema
+import Replication
+import Rules
 import SoftwareFeature
 
 extension ActingAgent: DepartureAccess {

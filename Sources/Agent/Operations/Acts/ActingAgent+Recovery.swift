@@ -1,17 +1,13 @@
-import AgentAPI
-import EventHistory
+import Basics
 import EventLog
-import Hooks
 import Lifecycle
 import Membership
 import NIOPosix
-import NodeChanges
-import NodeFiles
-import NodeRuntime
-import PlainText
+import NodeKit
 import Platform
 import Projections
 import Raft
+import Replay
 import Replication
 
 extension ActingAgent: RecoveryAccess {

@@ -1,10 +1,7 @@
-import AgentAPI
 import Basics
 import Lifecycle
 import Membership
-import NodeFiles
-import NodeOptions
-import NodeRuntime
+import NodeKit
 import Platform
 
 extension ActingAgent: RoleAccess {

@@ -1,14 +1,13 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Lifecycle
 import Membership
-import NodeControllers
 import NodeKit
-import NodeRuntime
-import NotifyFeature
+import NotificationsFeature
 import Platform
-import StorageFeature
+import Rules
+import VolumesFeature
 
 extension ActingAgent: RolloutAccess {
   func programDirectory() async -> String? { await agent.supervisor.value?.answer.folder }

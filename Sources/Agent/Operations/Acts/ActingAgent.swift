@@ -1,11 +1,8 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
 import NodeKit
-import NodeRuntime
 import Platform
 
 /// The running node, as the acts of `Lifecycle` get it. The files beside this one add what each act

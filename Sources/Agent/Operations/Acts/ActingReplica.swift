@@ -1,13 +1,10 @@
-import AgentAPI
 import Basics
-import Hooks
 import Lifecycle
 import Membership
-import NodeRuntime
+import NodeKit
 import Platform
 import Projections
 import Replication
-import Schema
 
 /// A running control-plane node, as the acts get it.
 struct ActingReplica: ReplicaAccess {

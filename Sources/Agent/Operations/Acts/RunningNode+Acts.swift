@@ -1,5 +1,4 @@
 package import Lifecycle
-package import NodeRuntime
 
 extension RunningNode {
   /// This node, for any act.

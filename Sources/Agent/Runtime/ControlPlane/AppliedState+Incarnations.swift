@@ -4,12 +4,11 @@
 // is now. A member archives its log and its datastore, which may have what the recovery gave up,
 // and fetches both again. Any other node stops, as after a removal.
 
-import AgentAPI
 import Basics
 package import Membership
-import NodeFiles
+import NodeKit
 import Platform
-import Schema
+import Replication
 import Transport
 
 extension AppliedState {

@@ -1,9 +1,9 @@
 // Refuses members whose release precedes `OldestPeer`, and tells the operator about them.
 
-package import AgentAPI
 import Basics
 import Logging
 import Membership
+package import NodeKit
 import Projections
 import Synchronization
 

@@ -3,19 +3,15 @@
 // The replica's event loop writes it. HTTP handlers, links and followers read it from any thread
 // and wait for changes on `applied` or `endpoints`.
 
-package import AgentAPI
 package import Basics
-import Certificates
 import EventLog
 import Logging
 package import Membership
 package import NIOCore
-import NodeFiles
-import NodeOptions
+package import NodeKit
 package import Platform
 import Raft
-import Replication
-package import Schema
+package import Replication
 import Synchronization
 import Transport
 

@@ -1,11 +1,11 @@
 // Stores checkpoints of the state, as `StoredStates` decides, and encodes them on another thread.
 
-import EventHistory
 import EventLog
 import Membership
 import NIOCore
 import NIOPosix
 import Raft
+import Replay
 
 /// Writes checkpoints. Confined to the replica's event loop.
 final class Checkpoints {

@@ -1,9 +1,9 @@
 import Basics
 package import Membership
+import NodeKit
 import Platform
 package import Projections
 import Replication
-import Reports
 
 /// The recorded state and the observed health at one moment.
 package struct ClusterView: Sendable {

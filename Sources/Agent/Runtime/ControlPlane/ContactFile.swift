@@ -1,6 +1,5 @@
-import AgentAPI
 import Basics
-package import NodeFiles
+package import NodeKit
 import Platform
 package import Replication
 

@@ -1,12 +1,10 @@
-package import AgentAPI
-import EventHistory
-import Hooks
+package import FeatureKit
 package import Membership
 package import NodeKit
 package import Platform
 package import Projections
+import Replay
 import Replication
-import Schema
 
 extension DatastoreMember: DatastoreAccess {}
 

@@ -3,24 +3,21 @@
 // It starts and stops as a whole. A node that joins another cluster stops one instance and starts
 // the next, while the agent keeps serving.
 
-import AgentAPI
 import Basics
-import EventLog
+package import EventLog
+package import FeatureKit
 import Logging
 import Membership
 import NIOCore
-import NodeFiles
-package import NodeKit
-import NodeOptions
+import NodeKit
 package import Platform
 import Raft
 import Replication
-import Schema
 package import Transport
 
 package final class ControlPlane: Sendable {
   package let context: NodeContext
-  let log: EventLog
+  package let log: EventLog
   package let appliedState: AppliedState
   package let driver: ReplicaDriver
   package let links: SplitLinks

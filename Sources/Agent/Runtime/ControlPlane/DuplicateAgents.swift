@@ -5,11 +5,10 @@
 // address in the log. If its old address still answers with its key, from another start, two agents
 // run.
 
-import AgentAPI
 package import Basics
 import Logging
 package import Membership
-import PlainText
+import NodeKit
 import Platform
 package import Projections
 import Synchronization

@@ -3,7 +3,6 @@
 import Basics
 import Raft
 import Replication
-import Schema
 
 /// Requests that wait while entries are being written, and commit indexes that wait for the next
 /// write.

@@ -1,8 +1,8 @@
 import Basics
-import EventHistory
-import NodeKit
-import Notifications
+import FeatureKit
 import Projections
+import Replay
+import Rules
 
 /// The rows of `muster incidents`, from the log of a running node.
 struct LogIncidentFeed: IncidentFeed {

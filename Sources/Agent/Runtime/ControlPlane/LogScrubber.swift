@@ -4,12 +4,12 @@
 // they are read, which may be years later. This scrub finds damage while the other copies are still
 // good.
 
-import AgentAPI
 import Basics
 import EventLog
 import Glibc
 import Membership
 import NIOPosix
+import NodeKit
 import Platform
 
 enum LogScrubber {

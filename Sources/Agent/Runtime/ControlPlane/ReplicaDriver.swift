@@ -9,13 +9,11 @@ package import Basics
 import EventLog
 import Logging
 package import Membership
-import Monitoring
 import NIOCore
-import NodeFiles
+import NodeKit
 package import Platform
 import Raft
 package import Replication
-package import Schema
 import Synchronization
 import Transport
 

@@ -1,5 +1,5 @@
+package import Basics
 import Membership
-package import Monitoring
 
 /// What a control-plane node measures of itself. Confined to the replica's event loop.
 package struct ReplicaMeter: Sendable {

@@ -2,7 +2,7 @@
 
 import Basics
 package import Datastore
-import DatastoreNode
+import DatastoreServer
 import Membership
 import NIOCore
 import Platform

@@ -2,18 +2,16 @@
 // objects, it sets the files aside and fetches everything again; until then it has no vote.
 // Otherwise it changes nothing, and its datastore does not start.
 
-package import AgentAPI
 import Basics
 import Datastore
-import DatastoreNode
-import DatastoreStorage
+import DatastoreServer
 import FoundationEssentials
+import Lifecycle
 import Logging
 import Membership
 import NIOCore
 import NIOPosix
-import NodeChanges
-import NodeFiles
+package import NodeKit
 import Platform
 package import Projections
 import Replication

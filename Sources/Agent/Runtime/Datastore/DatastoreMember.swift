@@ -1,18 +1,14 @@
 // This node's part in the cluster's datastore: starts it once the log has founded it, and connects
 // it with the links and with the membership (`DatastoreCoordinator`).
 
-package import AgentAPI
 import Basics
-package import DatastoreNode
-import EtcdAPI
+package import DatastoreServer
 import Logging
 import Membership
 import NIOCore
-import NodeFiles
-import NodeOptions
+package import NodeKit
 import Platform
 import Replication
-import Schema
 import Synchronization
 import Transport
 

@@ -1,9 +1,7 @@
 // Serves the datastore's API to clients: on a Unix socket, and over the network if that is wanted.
 
 import Basics
-import Certificates
-import DatastoreNode
-import EtcdAPI
+import DatastoreServer
 import FoundationEssentials
 import Glibc
 import Logging
@@ -11,8 +9,7 @@ import Membership
 import NIOCore
 import NIOPosix
 import NIOSSL
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 import Transport
 

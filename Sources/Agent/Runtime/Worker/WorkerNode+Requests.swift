@@ -1,16 +1,13 @@
 // Requests of a worker to any control-plane node that answers.
 
-package import AgentAPI
 import Basics
+import FeatureKit
+import Kubernetes
 package import Membership
-import NodeFiles
-import NodeKit
-import NodeOptions
+package import NodeKit
 import Platform
-import Proxy
-package import Schema
+package import Replication
 import Transport
-import WorkerProxy
 
 extension WorkerNode: WorkerAccess {
 

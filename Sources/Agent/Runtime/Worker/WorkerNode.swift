@@ -8,20 +8,14 @@
 // an older incarnation. It accepts a lower index only if a leader confirmed that there is no newer
 // list. With a newer incarnation, it gives up all servers that are not in it.
 
-package import AgentAPI
 package import Basics
-import Components
-import Hooks
+import Kubernetes
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+package import NodeKit
 package import Platform
-package import Proxy
 import Synchronization
-import Transport
-import WorkerProxy
+package import Transport
 
 package final class WorkerNode: HookEndpointsSource {
   package let context: NodeContext
@@ -138,7 +132,7 @@ package final class WorkerNode: HookEndpointsSource {
   var state: WorkerState { memory.withLock { $0.state } }
 
   /// The last accepted list of the control plane.
-  var endpoints: EndpointsAnswer { state.list }
+  package var endpoints: EndpointsAnswer { state.list }
 
   /// The names of all current and former control-plane nodes that this worker knows.
   package var knownServers: [String] { state.seeds.map(\.name) }

@@ -1,7 +1,7 @@
-import AgentAPI
 import Basics
+import Kubernetes
 import Membership
-import WorkerProxy
+import NodeKit
 
 /// All that changes while a worker runs.
 struct WorkerRuntimeState {

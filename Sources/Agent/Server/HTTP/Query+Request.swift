@@ -1,6 +1,6 @@
-import AgentAPI
 import Hummingbird
 import HummingbirdCore
+import NodeKit
 
 extension Query {
   init(_ request: Request) {

@@ -1,13 +1,12 @@
 // Identifies the client of a request. Permissions depend only on this, never on the request's
 // content.
 
-import AgentAPI
 import Basics
 import Hummingbird
 import Membership
 import NIOCore
 import NIOSSL
-import PlainText
+import NodeKit
 import Platform
 import Transport
 

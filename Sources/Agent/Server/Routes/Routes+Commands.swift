@@ -1,19 +1,14 @@
 // Commands for the cluster and for this node.
 
-import AgentAPI
 import Basics
 import Hummingbird
 import Lifecycle
 import Membership
 import NIOCore
-import NodeCommands
-import NodeFiles
-import NodeRuntime
-import PlainText
+import NodeKit
 import Platform
 import Projections
 import Replication
-import Schema
 
 extension Routes {
   var clusterCommands: [ServedRoute] {

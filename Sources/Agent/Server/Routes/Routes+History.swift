@@ -1,18 +1,14 @@
 // Routes for the history commands: how far the log is applied, digests of the state, and whether
 // all replicas have the same history. The commands read the events themselves from the disk.
 
-import AgentAPI
 import Basics
-import EventHistory
 import EventLog
-import Hooks
+import FeatureKit
 import Membership
 import NIOPosix
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
+import Replay
 
 extension Routes {
   var history: [ServedRoute] {

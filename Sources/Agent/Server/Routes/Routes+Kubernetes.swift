@@ -1,21 +1,17 @@
 // Routes about the Kubernetes that muster runs, and its CA.
 
-import AgentAPI
 import Basics
-import Certificates
-import Components
+import FeatureKit
 import Hummingbird
+import Kubernetes
 import Lifecycle
 import Logging
 import Membership
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 import Projections
 import Replication
+import Transport
 
 extension Routes {
   var kubernetes: [ServedRoute] {

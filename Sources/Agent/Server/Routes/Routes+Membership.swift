@@ -1,16 +1,12 @@
 // What nodes ask each other about their membership, and the routes of a recovery.
 
-import AgentAPI
 import Basics
 import Hummingbird
 import Lifecycle
 import Logging
 import Membership
-import MicroK8s
 import NIOCore
-import NodeCommands
-import NodeFiles
-import NodeRuntime
+import NodeKit
 import Platform
 import Projections
 

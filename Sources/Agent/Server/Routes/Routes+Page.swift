@@ -1,23 +1,17 @@
 // The live history page: the page of `muster timeline`, updated with new events. Routes under /ui
 // change nothing except who may read the page.
 
-import AgentAPI
 import Basics
-import Certificates
-import EventHistory
 import HTTPTypes
-import Hooks
 import Hummingbird
 import Membership
 import NIOCore
-import NodeCommands
-import NodeFiles
-import NodeOptions
-import NodeRuntime
-import ObjectHistoryFeature
-import PlainText
+import NodeKit
 import Platform
 import Projections
+import Replay
+import Transport
+import UndoFeature
 
 extension Routes {
   var page: [ServedRoute] {

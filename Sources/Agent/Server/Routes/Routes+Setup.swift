@@ -1,14 +1,12 @@
 // Routes about the settings, rollouts and users of Kubernetes.
 
-import AgentAPI
 import Basics
-import Components
 import Hummingbird
+import Kubernetes
 import Lifecycle
 import Membership
 import NIOCore
-import NodeCommands
-import NodeRuntime
+import NodeKit
 import Platform
 
 extension Routes {

@@ -1,22 +1,17 @@
 // Reads of the agent's and the cluster's state. A worker asks a control-plane node for the latter.
 
-import AgentAPI
 import Basics
 import Crypto
-import EventHistory
+import FeatureKit
 import Hummingbird
 import Membership
 import NIOCore
 import NIOHTTP1
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 import Projections
+import Replay
 import Replication
-import Reports
 
 extension Routes {
   var health: [ServedRoute] {

@@ -1,21 +1,15 @@
 // `muster status` and `muster nodes`. These routes gather the facts, and `StatusReport` judges
 // them. The answers are values, which the command renders. A worker asks a control-plane node.
 
-import AgentAPI
 import Basics
-import Hooks
+import FeatureKit
 import Hummingbird
 import Lifecycle
 import Membership
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 import Projections
-import Reports
-import StorageFeature
+import VolumesFeature
 
 extension Routes {
   var status: [ServedRoute] {

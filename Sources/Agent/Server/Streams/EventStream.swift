@@ -1,15 +1,13 @@
 // Streams the applied events of a running node's log as lines. A client that follows the log
 // resumes by index, so that it neither misses nor repeats events.
 
-import AgentAPI
 import Basics
-import EventHistory
-import Hooks
 import Hummingbird
 import Membership
 import NIOCore
-import NodeRuntime
+import NodeKit
 import Platform
+import Replay
 
 struct EventStream: Sendable {
   let node: ControlPlane

@@ -2,24 +2,16 @@
 // browser resumes by itself. Every two seconds a pulse reports the state of the connection to the
 // cluster.
 
-import AgentAPI
 import Basics
-import EventHistory
-import Hooks
+import FeatureKit
 import Hummingbird
 import Membership
 import NIOCore
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
-import ObjectArchive
-import ObjectHistoryFeature
-import PlainText
 import Platform
 import Projections
-import Reports
+import Replay
+import UndoFeature
 
 struct PageStream: Sendable {
   let agent: RunningNode

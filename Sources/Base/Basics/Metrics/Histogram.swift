@@ -1,5 +1,3 @@
-package import Basics
-
 /// Counts durations by size, in a fixed number of buckets. Recording one takes a few additions.
 package struct Histogram: Hashable, Sendable {
   /// The upper bounds of all buckets but the last: 0.25 ms, then always twice as

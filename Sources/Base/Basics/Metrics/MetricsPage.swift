@@ -1,7 +1,5 @@
 // Writes metrics as Prometheus reads them: its text format, version 0.0.4.
 
-import Basics
-
 /// A page of metrics. Each has a type and a help text, and all its values stand together.
 package struct MetricsPage: Sendable {
   package enum Kind: String, Sendable {

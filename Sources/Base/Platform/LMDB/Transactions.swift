@@ -76,8 +76,8 @@ package struct WriteTransaction: ~Copyable {
   private func store(
     _ value: [UInt8], _ key: [UInt8], _ table: Table, _ flags: UInt32, _ name: StaticString
   ) throws(LMDBError) {
-    let code = LMDB.withMDBValue(key) { keyValue in
-      LMDB.withMDBValue(value) { mdb_put(handle, table.index, &keyValue, &$0, flags) }
+    let code = Platform.withMDBValue(key) { keyValue in
+      Platform.withMDBValue(value) { mdb_put(handle, table.index, &keyValue, &$0, flags) }
     }
     try check(code, name)
   }
@@ -85,7 +85,7 @@ package struct WriteTransaction: ~Copyable {
   /// Removes a key; returns whether it existed.
   @discardableResult
   package func delete(_ key: [UInt8], from table: Table) throws(LMDBError) -> Bool {
-    let code = LMDB.withMDBValue(key) { mdb_del(handle, table.index, &$0, nil) }
+    let code = Platform.withMDBValue(key) { mdb_del(handle, table.index, &$0, nil) }
     if code == MDB_NOTFOUND { return false }
     try check(code, "mdb_del")
     return true

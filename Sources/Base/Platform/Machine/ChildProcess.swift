@@ -1,7 +1,7 @@
+import Basics
 import CLinux
 import FoundationEssentials
 import Glibc
-import PlainText
 
 /// Starts processes that have no time limit: components, which outlive the agent, and children that
 /// share a command's terminal. All other programs run through `LocalMachine`.

@@ -1,5 +1,5 @@
+import Basics
 import Glibc
-import PlainText
 
 /// The one way to other programs, and to paths that muster does not own.
 ///

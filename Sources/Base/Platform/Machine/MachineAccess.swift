@@ -1,5 +1,4 @@
 import Basics
-import PlainText
 
 /// What carries out the calls of `LocalMachine`: the operating system, or a fake.
 package protocol MachineAccess: Sendable {

@@ -1,5 +1,5 @@
+import Basics
 import Glibc
-import PlainText
 
 /// Readings that tell "is not there" from "could not read". They block, so a path that muster does
 /// not own is read within `LocalMachine.read`.

@@ -1,5 +1,5 @@
+import Basics
 import Glibc
-import PlainText
 
 /// How a program has ended, and what it has printed.
 package struct ProgramOutput: Sendable {

@@ -1,4 +1,3 @@
-import Certificates
 import NIOCore
 import NIOSSL
 import Synchronization

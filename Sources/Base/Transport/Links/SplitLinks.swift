@@ -1,4 +1,3 @@
-package import Certificates
 package import NIOCore
 
 /// What happens to the frames of the side group. The events of one peer arrive in order.

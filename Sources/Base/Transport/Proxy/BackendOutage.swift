@@ -6,7 +6,6 @@
 // serves.
 
 import Basics
-package import Transport
 
 /// An unbroken series of failed checks of one server.
 struct BackendOutage: Equatable {

@@ -8,7 +8,6 @@
 
 import Basics
 import NIOCore
-import Transport
 
 /// The servers of a proxy, and the choice of one for each client.
 struct BackendTable {

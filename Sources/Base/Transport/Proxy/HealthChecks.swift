@@ -3,7 +3,6 @@
 import Basics
 import NIOCore
 import Synchronization
-import Transport
 
 /// The health checks of one proxy's servers.
 final class HealthChecks: Sendable {

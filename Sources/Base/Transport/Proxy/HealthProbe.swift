@@ -10,7 +10,6 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 import Synchronization
-import Transport
 
 /// Asks servers whether they are healthy.
 final class HealthProbe: Sendable {

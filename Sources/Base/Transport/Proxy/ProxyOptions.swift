@@ -1,5 +1,4 @@
 package import NIOCore
-package import Transport
 
 /// The timeouts and limits of a proxy.
 package struct ProxyOptions: Hashable, Sendable {

@@ -8,7 +8,6 @@ import Basics
 import CLinux
 import NIOCore
 import Synchronization
-import Transport
 
 /// The event loop of one thread; it never leaves that thread.
 final class ProxyReactor {

@@ -5,7 +5,6 @@
 import CLinux
 import Glibc
 import NIOCore
-import Transport
 
 /// A non-blocking TCP socket, or one end of a pipe. Its owner must close it.
 struct Socket: Hashable, Sendable {

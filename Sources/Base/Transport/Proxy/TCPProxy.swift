@@ -2,7 +2,6 @@ import Basics
 package import NIOCore
 import NIOPosix
 import Synchronization
-package import Transport
 
 /// A layer-4 proxy in front of a changing list of servers.
 ///

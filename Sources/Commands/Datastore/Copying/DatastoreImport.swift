@@ -2,9 +2,8 @@
 
 import Basics
 package import Datastore
-import EtcdAPI
+import DatastoreServer
 import Membership
-import PlainText
 package import Platform
 
 /// Loads a copy into muster's datastore.

@@ -3,8 +3,7 @@
 import Basics
 import Datastore
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 
 /// What was copied.

@@ -4,7 +4,6 @@
 import Basics
 import Datastore
 import Membership
-import PlainText
 import Platform
 
 /// The records in the intact pages of an export.

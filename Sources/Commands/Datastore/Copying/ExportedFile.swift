@@ -3,7 +3,7 @@
 import Basics
 package import Datastore
 import Membership
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// An exported file whose content was checked. Only the places of the records are in memory.

@@ -4,7 +4,6 @@
 import Basics
 import Datastore
 package import Membership
-import PlainText
 
 /// Finds what in a copy of another cluster collides with the Kubernetes that muster runs.
 package struct ForeignObjects {

@@ -1,5 +1,5 @@
 import Glibc
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// A file that is read in pieces, or one without a name that ends with this process.

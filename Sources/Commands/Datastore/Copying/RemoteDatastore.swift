@@ -2,7 +2,7 @@
 
 import Basics
 package import Datastore
-import EtcdAPI
+import DatastoreServer
 import Membership
 import Platform
 import Transport

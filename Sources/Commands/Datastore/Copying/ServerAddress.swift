@@ -1,8 +1,7 @@
 import Basics
-import EtcdAPI
+import DatastoreServer
 import Membership
 import NIOSSL
-import PlainText
 import Platform
 
 /// Where a datastore is, and what proves who its client is.

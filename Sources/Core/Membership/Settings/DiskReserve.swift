@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// The free space of a disk below which the kubelet evicts pods. All of muster's own thresholds
 /// lie some margins above it.

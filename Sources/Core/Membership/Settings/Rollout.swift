@@ -2,7 +2,7 @@
 // it takes whole machines, in the order of its plan. The log has only the step that is under way.
 // What each node has to run follows from it, also for nodes that join or leave meanwhile.
 
-import PlainText
+import Basics
 
 /// A change that goes from node to node.
 package struct Rollout: Hashable, Sendable {

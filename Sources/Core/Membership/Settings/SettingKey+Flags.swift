@@ -1,6 +1,6 @@
 // The rules for the flags of components. Settings like `kubelet.max-pods` give them to all nodes.
 
-import PlainText
+import Basics
 
 extension SettingKey {
   /// Flags whose values differ from node to node by nature.

@@ -1,5 +1,4 @@
 package import Basics
-import PlainText
 
 /// Questions about a setting by its key, which the `SettingTable` answers.
 package enum SettingKey {

@@ -1,6 +1,6 @@
 // What a row of the `SettingTable` consists of, and how rows are found.
 
-import PlainText
+import Basics
 
 /// A row without the type of its value. `SettingRow.init` explains the properties.
 package struct SettingDefinition: Sendable {

@@ -1,4 +1,4 @@
-import PlainText
+package import Basics
 
 /// All settings of a cluster, one row each. Parsing, `muster get`, `unset`, help, completions and
 /// the manual's table follow from the rows. `setup[\.failover]` reads one, with its type.

@@ -2,7 +2,6 @@
 // normalise what people type, and the rules accept only the result.
 
 package import Basics
-import PlainText
 
 /// How the values of a setting are written.
 package struct SettingSyntax: Sendable {

@@ -1,5 +1,4 @@
 package import Basics
-import PlainText
 
 /// What the log says about the Kubernetes that muster runs: its settings and rollouts, users, pod
 /// ranges, outages of machines, volumes, and the archive of objects.

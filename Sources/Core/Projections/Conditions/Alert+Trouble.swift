@@ -3,7 +3,6 @@
 
 package import Basics
 package import Membership
-import PlainText
 
 extension Trouble {
   /// The most characters of a cause, and of a fix.

@@ -2,7 +2,6 @@
 
 package import Basics
 import Membership
-package import PlainText
 
 extension Incident {
   /// The worst that it meant for the cluster.

@@ -5,7 +5,6 @@
 import Basics
 import Membership
 import Raft
-import Schema
 
 /// What the membership knows of its own datastore and, while it leads, of those of its peers.
 struct DatastoreFitness: Sendable {

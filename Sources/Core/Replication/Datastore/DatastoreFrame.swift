@@ -10,7 +10,6 @@
 
 import Datastore
 package import Raft
-import Schema
 
 /// A message of the datastore between two nodes.
 package enum DatastoreFrame: Equatable, Sendable {

@@ -3,8 +3,8 @@
 // kubeadm and monitoring ask for pages with HTTP/1.1 on the port that serves gRPC, and over TLS
 // they offer no protocol to choose from.
 
+import Basics
 import Datastore
-import Monitoring
 package import NIOCore
 import NIOHPACK
 import NIOHTTP1

@@ -1,7 +1,7 @@
 // The metrics that etcd's alerts and dashboards read, with etcd's names.
 
+package import Basics
 import Datastore
-package import Monitoring
 
 /// What a node has measured since its datastore started.
 package struct EtcdMeasurements: Sendable {

@@ -6,7 +6,7 @@
 
 import Datastore
 import Glibc
-import LMDB
+import Platform
 
 /// A copy of the records without free pages, while it is made. Meanwhile, records may only be
 /// added to the source: it must neither `clean` nor replace all.

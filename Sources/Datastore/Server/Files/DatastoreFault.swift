@@ -1,6 +1,6 @@
 import Datastore
 import Glibc
-import LMDB
+import Platform
 
 /// Why the datastore's files cannot be read or written.
 package struct DatastoreFault: Error, CustomStringConvertible, Sendable {

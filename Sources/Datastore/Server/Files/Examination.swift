@@ -2,7 +2,7 @@
 // that reads them, so a process of its own does this before a node opens the files.
 
 import Datastore
-import LMDB
+import Platform
 package import Raft
 
 package enum DatastoreFiles {

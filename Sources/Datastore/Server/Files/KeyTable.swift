@@ -8,8 +8,7 @@
 // lease if it has one. Release 0.2.0 ignores them, and writes rows without.
 
 import Datastore
-import LMDB
-import Zlib
+import Platform
 
 struct KeyTable: Sendable {
   let table: Table

@@ -12,9 +12,8 @@
 // Numbers are big-endian. Files are used again, so a batch is only valid with the number of its
 // file and the number after the batch before.
 
-import LMDB
+import Platform
 import Raft
-import Zlib
 
 struct LogBatch {
   static let blockSize = 4096

@@ -4,7 +4,7 @@
 // fit, release 0.2.0 wrote last, and all records are counted again.
 
 import Datastore
-import LMDB
+import Platform
 
 /// The size of the records, in bytes.
 package struct RecordsSize: Sendable {

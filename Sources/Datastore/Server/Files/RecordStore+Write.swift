@@ -2,7 +2,7 @@
 
 package import Datastore
 import Glibc
-import LMDB
+import Platform
 
 extension RecordStore {
   /// Writes everything up to a position of the log, in one transaction. Records that an earlier

@@ -13,8 +13,7 @@
 // from there on are applied again.
 
 package import Datastore
-import LMDB
-import Zlib
+import Platform
 
 /// The datastore's records on the disk. One thread writes; any thread reads.
 package final class RecordStore: DurableRecords, Sendable {

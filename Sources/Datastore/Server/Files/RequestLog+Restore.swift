@@ -1,7 +1,6 @@
 // Reads the log's files after a start, and creates new ones.
 
 import Glibc
-import LMDB
 import Platform
 import Raft
 

@@ -6,9 +6,9 @@
 
 import DequeModule
 import Glibc
+import Platform
 package import Raft
 import Synchronization
-import Zlib
 
 /// The durable log of the datastore's Raft group. One thread writes; any thread reads.
 package final class RequestLog: StableLog, Sendable {

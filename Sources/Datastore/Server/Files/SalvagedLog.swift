@@ -5,8 +5,8 @@
 // damage than that, the log ends.
 
 import Glibc
+import Platform
 package import Raft
-import Zlib
 
 /// The entries after a position of the log, in memory.
 package struct SalvagedLog: StableLog {

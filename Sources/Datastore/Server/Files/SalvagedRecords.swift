@@ -4,8 +4,7 @@
 // the records that damaged pages hide, which are then searched in the whole file.
 
 package import Datastore
-import LMDB
-import Zlib
+import Platform
 
 /// The intact records of a store. A damaged record has its key here, and cannot be read.
 package struct SalvagedRecords: DurableRecords {

@@ -1,7 +1,6 @@
 // Each row in LMDB begins with four bytes for the CRC-32 of its key and of the rest.
 
-import LMDB
-import Zlib
+import Platform
 
 extension WriteTransaction {
   /// Stores a row after its checksum.

@@ -1,6 +1,6 @@
-import AgentAPI
+import Agent
 import ArgumentParser
-import NodeCommands
+import NodeKit
 
 struct Fence: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

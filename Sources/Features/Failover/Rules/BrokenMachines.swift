@@ -3,11 +3,7 @@
 // down only for the sake of a restore, which still needs a fence.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import Replication
-import VolumeRules
 
 extension ControllerPass {
   /// Returns whether no application can use a machine's volumes, whatever signs of life it gives.
@@ -32,7 +28,7 @@ extension ControllerPass {
     for member in cluster.nodes where OutageJudge.watches(member) && !cluster.setup.isDown(member) {
       guard isBroken(member) else { continue }
       // Neither a sign of life nor the end of an obstacle causes a pass.
-      wake(at: now + LastContacts.interval)
+      wake(at: now + Outage.heartbeatInterval)
       guard situation.signs.isAlive(member.id, at: now), keepsQuorum(without: member),
         restores(on: member).contains(where: { $0.obstacle == nil })
       else { continue }

@@ -1,6 +1,4 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 
 /// The webhooks of one configuration that fail closed, and that one Service serves.

@@ -2,8 +2,6 @@
 // runs again.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 
 extension ControllerPass {
   /// The condition comes first, since Kubernetes removes that taint from a Node that is Ready.

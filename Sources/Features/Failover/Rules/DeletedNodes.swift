@@ -1,6 +1,4 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 
 /// Replaces the pods of former members whose Nodes were just deleted. Kubernetes takes a minute to

@@ -1,6 +1,4 @@
 import Basics
-package import ControllerKit
-import KubernetesObjects
 import Membership
 
 /// Moves traffic off the machines that are missing, and pods off those that the log has as down, as

@@ -1,4 +1,3 @@
-import ControllerKit
 package import Membership
 
 /// What the controller of failover needs from its machine.

@@ -3,8 +3,6 @@ package import Membership
 
 /// When a control-plane node last knew each machine to be alive.
 package struct LastContacts: Sendable {
-  /// The time between two heartbeats.
-  package static let interval: Duration = .seconds(1)
   /// A heartbeat is noted up to a quarter of a second late.
   private static let overdueAfter = Duration.milliseconds(1400)
   private static let timeout = Duration.seconds(2)
@@ -60,7 +58,7 @@ package struct LastContacts: Sendable {
 
   /// Returns whether the last heartbeat is so recent that nobody has to connect to the machine.
   package func hasFreshHeartbeat(_ node: NodeID, at now: Instant) -> Bool {
-    heartbeats[node].map { now - $0 < Self.interval } ?? false
+    heartbeats[node].map { now - $0 < Outage.heartbeatInterval } ?? false
   }
 
   package func hearsAgent(_ node: NodeID, at now: Instant) -> Bool {

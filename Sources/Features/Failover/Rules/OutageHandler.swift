@@ -1,11 +1,6 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
-import Replication
-import VolumeRules
 
 /// What `FailoverController` does about one outage of one machine.
 struct OutageHandler: Sendable {

@@ -1,7 +1,5 @@
 // What muster does with a pod on a machine that is down.
 
-package import KubernetesObjects
-
 extension Pod {
   /// The toleration that Kubernetes gives every pod. Any other is the pod's own.
   private static let usualTolerationSeconds = 300

@@ -1,6 +1,3 @@
-import ControllerKit
-package import KubernetesObjects
-
 /// Says where else a pod could run, and what its volumes allow. Failover and drains both go by it.
 ///
 /// It knows selectors, affinities to nodes, taints and volumes. It does not know free resources, or

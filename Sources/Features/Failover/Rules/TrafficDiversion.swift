@@ -3,10 +3,7 @@
 // taken a mark back, the pod's kubelet does that within ten seconds.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import Replication
 
 /// Steers the traffic of Services away from machines that are missing, and back again.
 struct TrafficDiversion: Sendable {

@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Names the webhooks that are down and fail closed. It changes nothing: only the operator may

@@ -1,9 +1,8 @@
+import FeatureKit
 import Membership
-import NodeKit
-import NodeRuntime
 import Platform
 import Projections
-import Replication
+import Rules
 
 /// Tells the controllers which nodes report a dead disk, and whose agents were only stopped.
 struct DeadDiskReporter: NodeService {

@@ -1,7 +1,7 @@
 import Basics
 package import Platform
 package import Projections
-package import Replication
+package import Rules
 
 /// What a running node knows of dead machines and floating addresses beside the log.
 package final class FailoverObservations: Sendable {

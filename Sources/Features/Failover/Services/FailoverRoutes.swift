@@ -1,8 +1,7 @@
 // The routes about dead machines and floating addresses.
 
-package import AgentAPI
 import NIOHTTP1
-package import NodeRuntime
+package import NodeKit
 package import Projections
 
 extension API {

@@ -5,8 +5,8 @@
 // The log has only the digests of the nodes' keys, so each datagram brings the key itself.
 
 import Basics
-import Certificates
 import Crypto
+import Transport
 
 /// A heartbeat, or a server's answer to one.
 struct HeartbeatDatagram {

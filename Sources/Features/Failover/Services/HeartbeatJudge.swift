@@ -1,6 +1,6 @@
 import Basics
-import Certificates
 import Membership
+import Transport
 
 /// A server's decision of which heartbeats count. One counts if a member has sealed it for this run
 /// of this server, and if its time is near the present and after that of the member's last one.

@@ -1,6 +1,6 @@
 import Basics
-import Certificates
 import Membership
+import Transport
 
 /// Writes a node's heartbeats. It needs only the digest of a server's key, and stores nothing.
 struct HeartbeatWriter {

@@ -1,12 +1,12 @@
 // A heartbeat is a UDP datagram to the port of a control-plane node's cluster API.
 // `HeartbeatWriter` makes it, and `HeartbeatJudge` decides whether it counts.
 
-import AgentAPI
 import Basics
-import Certificates
 import Membership
+import NodeKit
 import Platform
-import Replication
+import Rules
+import Transport
 
 /// Sends this node's heartbeats.
 struct HeartbeatSender: NodeService {
@@ -38,7 +38,7 @@ struct HeartbeatSender: NodeService {
     // The first heartbeat only asks for an answer, so the second one follows early.
     beat()
     guard await clock.sleep(Self.answerTime) else { return }
-    repeat { beat() } while await clock.tick(every: LastContacts.interval)
+    repeat { beat() } while await clock.tick(every: Outage.heartbeatInterval)
   }
 }
 

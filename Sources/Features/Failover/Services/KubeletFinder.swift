@@ -1,8 +1,7 @@
+import FeatureKit
 import Membership
-import NodeKit
-import NodeRuntime
 import Platform
-import Replication
+import Rules
 
 /// Connects once to the kubelet of each member, so that its silence means something later.
 struct KubeletFinder: NodeService {

@@ -1,12 +1,9 @@
-import Hooks
+import FeatureKit
 import Logging
 import Membership
-import NodeControllers
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
+import Rules
 
 extension MachineFencer {
   /// Runs an errand of the controller of failover.

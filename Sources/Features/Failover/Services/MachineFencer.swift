@@ -1,17 +1,13 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
 import Glibc
+import Kubernetes
 package import Membership
 import NIOCore
 import NIOPosix
-import NodeFiles
 import NodeKit
-import NodeOptions
-package import NodeRuntime
-import PlainText
 import Platform
-package import Replication
+package import Rules
 
 /// Looks for machines, fences them, and lets them come back.
 package struct MachineFencer: NodeOperation {
@@ -166,7 +162,7 @@ package struct MachineFencer: NodeOperation {
         )
       }
       let isUnready = isDown || node.kubernetes.value?.isUnready(member.name) == true
-      guard silence > now - start + LastContacts.interval, isKnown || isUnready,
+      guard silence > now - start + Outage.heartbeatInterval, isKnown || isUnready,
         await !refuses(member)
       else {
         throw Failure(

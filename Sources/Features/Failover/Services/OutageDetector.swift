@@ -1,10 +1,9 @@
 import Basics
+import FeatureKit
 import Logging
 import Membership
-import NodeKit
-import NodeRuntime
 import Platform
-import Replication
+import Rules
 
 /// While this node leads, finds out which machines are missing, and records which are down.
 struct OutageDetector: NodeService {

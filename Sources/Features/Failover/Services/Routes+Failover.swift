@@ -1,10 +1,8 @@
 // Routes about dead machines and floating addresses.
 
-import AgentAPI
 import Basics
 import Membership
-import NodeCommands
-import NodeRuntime
+import NodeKit
 import Platform
 
 extension Routes {

@@ -1,15 +1,11 @@
-import AgentAPI
 import Basics
-import ControllerLoop
-import LoadBalancerRules
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NodeCommands
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
+import Rules
 
 extension Services {
   /// What a control-plane node runs to find dead machines and to move floating addresses.

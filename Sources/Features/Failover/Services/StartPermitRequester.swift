@@ -1,4 +1,4 @@
-import Components
+import Kubernetes
 import Membership
 import Platform
 

@@ -6,6 +6,9 @@ package import Basics
 
 /// The time in which a machine is down.
 package struct Outage: Hashable, Sendable {
+  /// The time between two heartbeats of a machine, and so the precision of `since`.
+  package static let heartbeatInterval: Duration = .seconds(1)
+
   /// Its last sign of life.
   package var since: Timestamp
   /// The index of `node.down`.

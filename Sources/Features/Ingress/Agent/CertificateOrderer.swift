@@ -1,19 +1,15 @@
 import Basics
-import Certificates
 import Crypto
+package import FeatureKit
 import FoundationEssentials
-import IngressRules
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
-package import NodeKit
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import YAML
+import Rules
+import Transport
 
 /// Has lego get one certificate, and puts that into its Secret. Keys never pass the controller.
 package struct CertificateOrderer: FeatureOperation {

@@ -1,15 +1,12 @@
-import AgentAPI
 import Basics
-import Certificates
+package import FeatureKit
 import FoundationEssentials
-import IngressRules
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 package import Membership
-import NodeFiles
-package import NodeKit
-import PlainText
+import NodeKit
 import Platform
+import Rules
+import Transport
 
 /// The certificates for Ingresses. `CertificateController` decides, and `CertificateOrderer` is its
 /// job.

@@ -1,7 +1,7 @@
 // The routes of the ingress.
 
-package import AgentAPI
 import NIOHTTP1
+package import NodeKit
 
 extension API {
   /// The answer to a challenge of HTTP-01, for which the ingress asks.

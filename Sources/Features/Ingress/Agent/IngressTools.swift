@@ -1,8 +1,7 @@
-import AgentAPI
-package import ControllerKit
-import IngressRules
+package import FeatureKit
 import Membership
-package import NodeKit
+import NodeKit
+package import Rules
 
 /// What the controllers of the ingress and its certificates need from this machine.
 package struct IngressTools: AgentFeature {

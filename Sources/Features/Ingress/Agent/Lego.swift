@@ -1,9 +1,8 @@
 import Basics
-import EventHistory
-import IngressRules
 import Membership
-import PlainText
 import Platform
+import Replay
+import Rules
 
 /// How lego 4 is called for one order, and what its output means.
 struct Lego {

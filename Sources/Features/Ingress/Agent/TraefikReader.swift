@@ -1,12 +1,10 @@
-import IngressRules
-import KubernetesClient
-import KubernetesObjects
+import Basics
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeFiles
 import NodeKit
-import PlainText
 import Platform
-import TraefikReports
+import Rules
 
 /// Reads the routes and the log of Traefik's pods, through the API server.
 struct TraefikReader {

@@ -1,5 +1,3 @@
-package import ControllerKit
-
 /// The controllers of the ingress, its routes and its certificates.
 package let ingressControllers: [any Controller] = [
   IngressController(),

@@ -1,7 +1,5 @@
 package import Basics
-import ControllerKit
 package import Membership
-package import TraefikReports
 
 /// What the controllers of the ingress and its certificates need from their machine.
 package enum IngressErrand: Errand {

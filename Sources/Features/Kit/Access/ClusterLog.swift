@@ -1,6 +1,6 @@
-package import AgentAPI
 import Basics
 package import Membership
+package import NodeKit
 package import Platform
 
 /// The log of a control-plane node, as services use it. Every wait ends if the task is cancelled.

@@ -1,4 +1,4 @@
-package import Components
+package import Kubernetes
 package import Membership
 package import Platform
 

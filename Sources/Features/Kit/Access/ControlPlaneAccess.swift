@@ -1,6 +1,6 @@
 package import Basics
 package import Datastore
-package import Notifications
+package import Rules
 
 /// A running control-plane node, as features use it.
 package protocol ControlPlaneAccess: ClusterLog, AnyObject {

@@ -1,10 +1,8 @@
 // The ways from one node to another, and to the log.
 
-package import AgentAPI
 import Basics
 package import Membership
-package import NodeFiles
-import NodeOptions
+package import NodeKit
 import Platform
 
 extension NodeAccess {

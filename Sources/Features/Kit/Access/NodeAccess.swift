@@ -1,13 +1,11 @@
-package import AgentAPI
 package import Basics
-package import KubernetesClient
+package import Kubernetes
 package import Logging
 package import Membership
 package import NIOCore
-package import NodeFiles
-package import NodeOptions
-package import Notifications
+package import NodeKit
 package import Platform
+package import Rules
 
 /// All that a feature may know of its node and its cluster, in any role.
 package protocol NodeAccess: Sendable {

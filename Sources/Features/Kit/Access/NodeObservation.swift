@@ -1,15 +1,10 @@
-import AgentAPI
 package import Basics
-import ControllerKit
-package import ControllerLoop
-import KubernetesClient
-package import KubernetesObjects
+package import Kubernetes
 package import Membership
-import NodeControllers
+import NodeKit
 package import Projections
-package import Proxy
-import Transport
-import VolumeRules
+package import Rules
+package import Transport
 
 /// A control-plane node's one view of Kubernetes, from which status, nodes, health, the doctor, the
 /// metrics and the page are made. Its controllers keep it current.

@@ -1,7 +1,7 @@
-import AgentAPI
 import Basics
 package import Logging
 import Membership
+import NodeKit
 package import Platform
 import Projections
 

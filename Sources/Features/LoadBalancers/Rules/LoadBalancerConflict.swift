@@ -1,5 +1,4 @@
 import Basics
-import KubernetesObjects
 import Membership
 
 /// Notices that another load balancer keeps replacing the addresses of one Service.

@@ -1,9 +1,6 @@
 package import Basics
-package import ControllerKit
-import KubernetesObjects
 package import Membership
 import Projections
-import Replication
 
 /// Gives Services of the type LoadBalancer an address of the pool, or else those of the nodes.
 package struct LoadBalancerController: Controller {

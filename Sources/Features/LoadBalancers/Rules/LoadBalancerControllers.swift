@@ -1,5 +1,3 @@
-package import ControllerKit
-
 /// The controllers of Services of the type LoadBalancer.
 package let loadBalancerControllers: [any Controller] = [
   LoadBalancerController()

@@ -1,5 +1,4 @@
 package import Basics
-import ControllerKit
 package import Membership
 package import Projections
 

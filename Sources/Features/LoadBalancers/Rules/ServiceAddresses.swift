@@ -2,9 +2,7 @@
 // of the pool is remembered.
 
 import Basics
-package import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// The addresses that each Service of the type LoadBalancer is to have, by its full name.

@@ -2,7 +2,6 @@
 // its status, which only controllers write, says since when it has had its present ports.
 
 import Basics
-import KubernetesObjects
 import Membership
 
 extension Service {

@@ -1,10 +1,8 @@
 // kube-proxy applies `loadBalancerSourceRanges` neither to a NodePort, nor to an address of a
 // family that has no range. So a Service with ranges gets neither.
 
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 extension Service {
   private var sourceRanges: [String] { spec.loadBalancerSourceRanges ?? [] }

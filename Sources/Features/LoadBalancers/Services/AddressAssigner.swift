@@ -1,12 +1,10 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Membership
-import NodeCommands
 import NodeKit
-import NodeRuntime
 import Platform
 import Projections
-import Replication
+import Rules
 
 /// While this node leads, has the holders renew their floating addresses, and moves those that
 /// their holder cannot keep.

@@ -1,6 +1,6 @@
-import LoadBalancerRules
 import Membership
 import Platform
+import Rules
 
 extension FloatingAddresses {
   /// Runs an errand of the controller of load balancers.

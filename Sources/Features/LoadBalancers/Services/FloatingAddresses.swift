@@ -1,17 +1,13 @@
-import AgentAPI
 package import Basics
-import Components
-import Hooks
+import FeatureKit
+import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
 import NodeKit
-import NodeOptions
-package import NodeRuntime
 import Platform
 import PodNetwork
 package import Projections
-import Replication
+import Rules
 
 /// What the leader asks of nodes about floating addresses, and their answers.
 package struct FloatingAddresses: NodeOperation {

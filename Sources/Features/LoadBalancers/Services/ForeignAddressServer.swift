@@ -1,13 +1,10 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
-import Proxy
 import Transport
 
 /// Serves the API at further addresses of its certificate, which another program such as keepalived

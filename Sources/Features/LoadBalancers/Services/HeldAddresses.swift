@@ -1,16 +1,12 @@
-import AgentAPI
 package import Basics
-import Components
+import Kubernetes
 import Logging
 import Membership
-import NodeFiles
-import NodeOptions
+import NodeKit
 import Platform
 import PodNetwork
-package import Proxy
-package import Replication
-import Transport
-import WorkerProxy
+package import Rules
+package import Transport
 
 /// The floating addresses that this machine has, and the proxy at that of the API.
 package actor HeldAddresses {

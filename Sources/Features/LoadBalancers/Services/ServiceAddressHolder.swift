@@ -1,5 +1,5 @@
 import Platform
-import Replication
+import Rules
 
 /// Has this node look after its addresses of Services, so that they outlast the control plane.
 struct ServiceAddressHolder: NodeService {

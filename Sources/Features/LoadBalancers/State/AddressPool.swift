@@ -1,5 +1,4 @@
 package import Basics
-import PlainText
 
 /// Addresses like `10.0.0.200-10.0.0.220,10.0.0.240/30,10.0.0.7`.
 package struct AddressPool: Hashable, Sendable {

@@ -1,13 +1,10 @@
-import AgentAPI
 import Basics
-import Components
-import KubernetesClient
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
 import NIOCore
-import NodeFiles
 import NodeKit
-import NodeOptions
 import Platform
 import PodNetwork
 

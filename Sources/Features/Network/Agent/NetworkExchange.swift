@@ -1,5 +1,5 @@
-import AgentAPI
 import Membership
+import NodeKit
 import Platform
 import PodNetwork
 import Projections

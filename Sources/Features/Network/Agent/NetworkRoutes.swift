@@ -1,10 +1,10 @@
 // The routes of the pods' network, and their JSON types.
 
-package import AgentAPI
 package import Membership
 import NIOHTTP1
-package import NetworkPolicies
+package import NodeKit
 package import PodNetwork
+package import Rules
 
 extension API {
   /// Waits until the caller's rules differ from the parameter `version`; nil if they have not.

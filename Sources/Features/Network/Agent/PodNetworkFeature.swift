@@ -1,13 +1,10 @@
-import AgentAPI
-import Components
+package import FeatureKit
+import Kubernetes
 import Membership
-import NetworkPolicies
-import NodeFiles
-package import NodeKit
-import NodeOptions
+import NodeKit
 import Platform
 import PodNetwork
-import Probes
+import Rules
 
 /// The network of the pods, NetworkPolicies, and the probes that try both.
 package struct PodNetworkFeature: AgentFeature {

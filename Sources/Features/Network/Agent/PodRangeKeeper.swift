@@ -1,4 +1,4 @@
-import AgentAPI
+import FeatureKit
 import Membership
 import NodeKit
 import Platform

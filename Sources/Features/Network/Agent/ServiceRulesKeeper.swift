@@ -1,10 +1,9 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
-import NodeKit
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 /// Has kube-proxy write its rules anew after a foreign write to the firewall.

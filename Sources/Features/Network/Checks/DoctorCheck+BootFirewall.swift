@@ -1,7 +1,7 @@
 // A firewall that does not load at a boot leaves all of the machine's ports open, in silence.
 
+import Basics
 import Membership
-import PlainText
 import Platform
 
 extension DoctorCheck {

@@ -1,9 +1,9 @@
 // A packet for a NodePort, a LoadBalancer or a hostPort gets a pod's address before any firewall
 // filters it. So it never meets the rules that guard the machine's own ports.
 
-import AgentAPI
+import Basics
 import Membership
-import PlainText
+import NodeKit
 
 extension DoctorCheck {
   static let openPorts = [

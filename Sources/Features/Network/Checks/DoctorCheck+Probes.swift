@@ -1,10 +1,8 @@
 // Looks on this machine for the cause of a probe that fails.
 
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Projections
 
 extension DoctorCheck {

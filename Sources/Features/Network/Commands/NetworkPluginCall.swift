@@ -1,11 +1,10 @@
-import AgentAPI
 import Glibc
 import Membership
 import NetworkFeature
-import NetworkPolicies
-import NodeFiles
+import NodeKit
 import Platform
 import PodNetwork
+import Rules
 
 /// The container runtime's call of muster as a CNI plugin, for a new pod.
 struct NetworkPluginCall {

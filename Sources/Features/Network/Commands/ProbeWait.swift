@@ -1,4 +1,4 @@
-import AgentAPI
+import NodeKit
 import Platform
 import Projections
 

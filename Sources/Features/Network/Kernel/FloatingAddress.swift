@@ -4,7 +4,6 @@
 package import Basics
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 /// A floating address on one of this machine's links.

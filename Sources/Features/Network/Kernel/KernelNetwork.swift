@@ -3,7 +3,6 @@
 import Basics
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 enum KernelNetwork {

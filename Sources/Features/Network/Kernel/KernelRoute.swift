@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 
 /// An IPv4 route of this machine, which need not be muster's.
 struct KernelRoute: Sendable {

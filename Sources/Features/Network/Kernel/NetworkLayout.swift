@@ -6,9 +6,8 @@
 // and a forwarding entry from that to the peer. WireGuard replaces both ways: see `PeerPaths`.
 
 package import Basics
-import KubernetesObjects
 package import Membership
-import PlainText
+import Rules
 
 /// One thing that the kernel has for a peer.
 enum NetworkEntry: Hashable, Sendable {

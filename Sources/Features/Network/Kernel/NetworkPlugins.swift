@@ -1,9 +1,9 @@
+import Basics
 import Glibc
-import KubernetesObjects
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
+import Rules
 
 /// Where the container runtime looks for network plugins and their configuration.
 package struct NetworkPlugins: Codable, Equatable, Sendable {

@@ -1,6 +1,6 @@
 // Checks a machine before it gets the network, and removes the network from it.
 
-package import NodeFiles
+package import NodeKit
 import Platform
 
 extension NodeNetwork {

@@ -3,7 +3,7 @@
 package import Basics
 import Glibc
 package import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// What the settings and the machine say about a node's network.

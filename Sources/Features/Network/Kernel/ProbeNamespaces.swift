@@ -4,7 +4,7 @@
 package import Basics
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The namespaces of the probes on this machine.

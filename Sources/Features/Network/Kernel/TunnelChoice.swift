@@ -1,4 +1,4 @@
-package import NodeFiles
+package import NodeKit
 
 /// Whether this node has chosen the tunnel for all its peers. The log then gets its address without
 /// a link, so that the peers, also those of earlier releases, choose the same.

@@ -1,4 +1,3 @@
-import KubernetesObjects
 import Membership
 
 /// What the NetworkPolicies allow each pod of a cluster: a pure function of `PolicyInputs`.

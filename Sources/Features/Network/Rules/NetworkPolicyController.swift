@@ -1,8 +1,5 @@
-package import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-package import NetworkPolicies
-import PlainText
 import Projections
 
 /// Projects NetworkPolicies, pods and namespaces to the rules that nodes ask for. Without a policy,

@@ -1,7 +1,5 @@
 import Basics
-import KubernetesObjects
 import Membership
-import PlainText
 
 /// A NetworkPolicy with its addresses and ports parsed. What cannot be parsed allows nothing.
 struct ParsedPolicy: Equatable, Sendable {

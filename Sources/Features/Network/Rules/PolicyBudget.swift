@@ -1,5 +1,4 @@
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// What the policies of one namespace cost the nodes. It counts only the namespace's own objects,
 /// so no other one can use it up.

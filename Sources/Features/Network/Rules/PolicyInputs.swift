@@ -1,5 +1,4 @@
 import Basics
-package import KubernetesObjects
 package import Membership
 
 /// All that decides which pod may reach which. Most changes of a pod leave it as it is.

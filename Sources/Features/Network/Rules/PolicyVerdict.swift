@@ -1,7 +1,5 @@
 import Basics
-import KubernetesObjects
 import Membership
-import PlainText
 
 /// Whether the NetworkPolicies allow one connection, and which of them decide that. It reads the
 /// policies themselves, not the rules that nodes get.

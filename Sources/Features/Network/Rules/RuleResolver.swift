@@ -1,5 +1,4 @@
 import Basics
-import KubernetesObjects
 import Membership
 
 /// Turns the peers of rules into numbered sets of addresses. Equal selectors are evaluated once.

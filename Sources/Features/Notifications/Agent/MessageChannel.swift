@@ -1,9 +1,9 @@
 import Basics
+import FeatureKit
 import Membership
-import NodeKit
-import Notifications
 import Platform
 import Projections
+import Rules
 
 /// A way from this server to the cluster's owner.
 protocol MessageChannel: Sendable {

@@ -1,12 +1,11 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import Notifications
 import Platform
 import Projections
+import Rules
 
 /// Tells the owner about trouble through one channel. Every server knows which message is due. The
 /// leader has the first turn to send it, and the others follow until one has recorded a delivery.

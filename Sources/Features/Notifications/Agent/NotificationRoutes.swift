@@ -1,7 +1,7 @@
 // The routes of notifications.
 
-package import AgentAPI
 import NIOHTTP1
+package import NodeKit
 
 extension API {
   /// For each channel of messages, whether this server has a quorum or has reported its loss.

@@ -1,5 +1,5 @@
-import AgentAPI
-package import NodeKit
+package import FeatureKit
+import NodeKit
 
 /// The messages to the cluster's owner, and the pings to a service that watches the site.
 package struct Notify: AgentFeature {

@@ -1,9 +1,9 @@
 import Basics
+import FeatureKit
 import Membership
-import NodeKit
-import Notifications
 import Platform
 import Projections
+import Rules
 
 /// Calls `notify.ping` each minute, while this server leads a cluster that works.
 struct PingKeeper: Keeper {

@@ -1,8 +1,7 @@
 import Basics
-import NodeKit
-import Notifications
-import PlainText
+import FeatureKit
 import Platform
+import Rules
 
 /// A server outside the cluster. muster calls it with curl, which knows proxies and CAs.
 struct Receiver: Sendable {

@@ -1,10 +1,9 @@
 import Basics
+package import FeatureKit
 package import Membership
-import NodeFiles
-package import NodeKit
-import NodeOptions
-import Notifications
+import NodeKit
 import Platform
+import Rules
 
 /// Tries the receivers that a change of settings names.
 package struct ReceiverCheck: FeatureOperation {

@@ -1,9 +1,8 @@
-import AgentAPI
+import FeatureKit
 import Membership
-import NodeFiles
 import NodeKit
-import Notifications
 import Platform
+import Rules
 
 /// Asks other nodes what a sender cannot learn from the log.
 struct ServerSurvey: Sendable {

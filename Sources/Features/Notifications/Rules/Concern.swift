@@ -1,6 +1,5 @@
 package import Basics
 package import Membership
-import PlainText
 import Projections
 
 /// A member of the set that messages follow: an open trouble, or the lack of a quorum.

@@ -1,6 +1,5 @@
 package import Basics
 package import Membership
-package import PlainText
 package import Projections
 
 /// What messages need of a row of `muster incidents`, at one moment.

@@ -1,6 +1,5 @@
 package import Basics
 import Membership
-package import PlainText
 import Projections
 
 /// The failure of a message that has reached some of its receivers.

@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// A receiver's answer to a request.
 package struct ReceiverAnswer: Equatable, Sendable {

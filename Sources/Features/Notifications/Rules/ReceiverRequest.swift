@@ -1,6 +1,5 @@
-import Basics
+package import Basics
 import Membership
-package import PlainText
 
 /// A call to a receiver. Its headers are constants: all that people can choose is in JSON strings.
 package struct ReceiverRequest: Equatable, Sendable {

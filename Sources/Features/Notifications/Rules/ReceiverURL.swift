@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// The URL of a receiver. It works as a password, so no text about it has a part of it.
 package struct ReceiverURL: Equatable, Sendable {

@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Names the sites that have lost all their ready pods, or were deleted. Its alerts fail no check.

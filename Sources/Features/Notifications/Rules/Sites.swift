@@ -1,8 +1,6 @@
 // A site is an Ingress or a Service of the type LoadBalancer. Its backends are Services.
 
 import Basics
-import KubernetesObjects
-import PlainText
 
 /// One Service behind one site.
 struct SiteBackend: Hashable, Sendable {

@@ -1,8 +1,7 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeKit
-import PlainText
 import Platform
 import Projections
 

@@ -1,13 +1,10 @@
-package import AgentAPI
 import Basics
-import Distribution
+package import FeatureKit
 import Glibc
+import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
 package import NodeKit
-import NodeOptions
-import PlainText
 import Platform
 
 /// This node's part in the upgrade of muster. `InstallScript` does what the agent cannot outlive.

@@ -1,8 +1,7 @@
 import Basics
-import Distribution
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeKit
-import PlainText
 import Platform
 import Projections
 

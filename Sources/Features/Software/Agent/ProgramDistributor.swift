@@ -1,12 +1,9 @@
-package import AgentAPI
 import Basics
-package import Distribution
+package import FeatureKit
+package import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
 package import NodeKit
-import NodeOptions
-import PlainText
 import Platform
 
 /// Brings the cluster's programs to this node, and hands them to others.

@@ -1,7 +1,7 @@
 import Basics
+import FeatureKit
 import Logging
 import Membership
-import NodeKit
 import Platform
 import Projections
 

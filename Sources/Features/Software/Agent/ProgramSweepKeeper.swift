@@ -1,5 +1,5 @@
-import AgentAPI
-import Distribution
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
 import NodeKit

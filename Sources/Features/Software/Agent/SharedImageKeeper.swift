@@ -1,8 +1,8 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NodeKit
 import Platform
 import Projections
 

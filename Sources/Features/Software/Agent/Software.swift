@@ -1,10 +1,8 @@
-import AgentAPI
 import Basics
-import Distribution
+package import FeatureKit
+import Kubernetes
 package import Membership
-import NodeFiles
-package import NodeKit
-import NodeOptions
+import NodeKit
 import Platform
 import Projections
 

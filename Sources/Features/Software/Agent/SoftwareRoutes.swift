@@ -1,7 +1,7 @@
 // The routes that bring programs and images to nodes, and their JSON types.
 
-package import AgentAPI
 import NIOHTTP1
+package import NodeKit
 
 extension API {
   package static let program = Route<ProgramRequest, [UInt8]>(

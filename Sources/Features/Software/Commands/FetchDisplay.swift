@@ -1,6 +1,6 @@
 import Basics
-import Distribution
 import Glibc
+import Kubernetes
 import Membership
 import Platform
 import Projections

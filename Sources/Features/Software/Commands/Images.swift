@@ -1,17 +1,14 @@
 // Images that every node has, without a registry. Each is a setting that names an archive.
 
-import AgentAPI
 import ArgumentParser
 import Basics
-import Distribution
-import EventHistory
 import Glibc
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Reports
+import Replay
 
 struct Images: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,11 +1,9 @@
 // `muster upgrade` for muster itself. The agent that the command talks to is replaced meanwhile.
 
-import AgentAPI
 import Basics
-import Distribution
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 struct MusterUpgrade {

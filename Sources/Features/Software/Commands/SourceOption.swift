@@ -1,5 +1,5 @@
 import ArgumentParser
-import Distribution
+import Kubernetes
 import Membership
 import Platform
 import Projections

@@ -1,13 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import Distribution
-import EventHistory
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
-import Reports
+import Replay
 
 struct UpgradeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,9 +1,8 @@
 import Basics
-import Distribution
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NodeKit
-import PlainText
 import Platform
 import Projections
 

@@ -1,5 +1,4 @@
 package import Basics
-import PlainText
 
 /// The programs of a release of Kubernetes and their companions, each with its SHA-256.
 package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {

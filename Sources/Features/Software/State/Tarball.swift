@@ -1,5 +1,4 @@
 package import Basics
-import PlainText
 
 /// A large file that nodes get from one another. The log has only this description of it.
 package struct Tarball: Hashable, Sendable, CustomStringConvertible {

@@ -1,5 +1,5 @@
+import Basics
 package import Membership
-import PlainText
 
 /// The imported images of a cluster: what `muster images list -o json` prints.
 package struct ImageList: Encodable, Sendable {

@@ -1,5 +1,5 @@
+import Basics
 package import Membership
-import PlainText
 
 /// A program or an image whose version muster chooses. The setting `version.NAME` overrides that
 /// choice, and `tools/release/check-pins` compares this table with what is published.

@@ -1,7 +1,6 @@
 // JSON types about the archive of objects.
 
 package import Membership
-package import ObjectArchive
 
 /// How a node's archive is, after it was asked to be current.
 package struct ArchiveReport: Codable, Equatable, Sendable {

@@ -1,5 +1,4 @@
-import AgentAPI
-import ObjectArchive
+import NodeKit
 import Platform
 import Projections
 

@@ -2,10 +2,9 @@
 
 import Basics
 import Datastore
+import FeatureKit
 import Membership
-import NodeFiles
 import NodeKit
-import ObjectArchive
 import Platform
 
 extension ArchiveKeeper {

@@ -1,10 +1,9 @@
 // How a node gets what it has not recorded itself. A peer that fails is no reason to stop.
 
-import AgentAPI
 import Basics
 import Logging
 import Membership
-import ObjectArchive
+import NodeKit
 import Platform
 
 extension ArchiveKeeper {

@@ -2,16 +2,12 @@
 // record changes, and copies first what a peer has recorded. The first node by name waits least, so
 // as a rule it records and the others copy. Nothing has to be elected, or handed over.
 
-import AgentAPI
 import Basics
 import Datastore
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeOptions
-import ObjectArchive
-import PlainText
 import Platform
 import Projections
 

@@ -1,4 +1,4 @@
-import NodeFiles
+import FeatureKit
 import NodeKit
 import Platform
 import Projections

@@ -1,13 +1,9 @@
-import AgentAPI
 import Basics
 import Datastore
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeOptions
-import ObjectArchive
-import PlainText
 import Platform
 
 /// Answers commands and peers about the archive of objects.

@@ -1,12 +1,9 @@
-import AgentAPI
-import EventHistory
+import Basics
+package import FeatureKit
 package import Membership
-import NodeFiles
-package import NodeKit
-import NodeOptions
-package import ObjectArchive
-import PlainText
+import NodeKit
 import Platform
+import Replay
 
 /// The archive of the changes of objects, and undo.
 package struct ObjectHistory: AgentFeature {

@@ -1,9 +1,7 @@
-import Basics
-import EventHistory
+package import Basics
 import Membership
-package import NodeFiles
-package import ObjectArchive
-package import PlainText
+package import NodeKit
+import Replay
 
 extension ArchiveReader {
   /// Opens the archive of a node's cluster; nil if it has none.

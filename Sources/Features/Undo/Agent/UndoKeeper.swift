@@ -1,5 +1,5 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit

@@ -1,14 +1,10 @@
-import AgentAPI
 import Basics
-import ControllerKit
 import Datastore
-import Hooks
+import FeatureKit
 import Membership
-import NodeFiles
 import NodeKit
-import ObjectArchive
-import PlainText
 import Platform
+import Rules
 
 /// Brings deleted objects back. The command appends its plan and then only watches, so the undo
 /// outlives it. The leader takes the steps, each of which may be repeated.

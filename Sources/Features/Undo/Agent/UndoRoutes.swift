@@ -1,8 +1,7 @@
 // The routes of the archive of objects, and of undo.
 
-package import AgentAPI
 import NIOHTTP1
-package import ObjectArchive
+package import NodeKit
 
 extension API {
   /// Has the node archive all that has happened. The parameter `damaged` names a file to verify.

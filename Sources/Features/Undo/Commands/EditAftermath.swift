@@ -1,9 +1,7 @@
 import Basics
-import KubernetesObjects
-import ObjectArchive
-import PastObjects
-import PlainText
 import Platform
+import Rules
+import UndoFeature
 
 /// What the undo of an edit does after its update, so that the object's owners can go on.
 struct EditAftermath {

@@ -1,14 +1,9 @@
-import AgentAPI
 import ArgumentParser
 import Basics
 import Membership
-import NodeFiles
-import ObjectArchive
-import ObjectHistoryFeature
-import PastObjects
-import PlainText
+import NodeKit
 import Platform
-import Reports
+import UndoFeature
 
 struct HistoryCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,9 +1,8 @@
 import Basics
-import KubernetesObjects
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
+import Rules
 
 /// kubectl on the cluster as it is now.
 struct LiveKubectl {

@@ -1,13 +1,10 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import EventHistory
 import Membership
-import NodeFiles
-import ObjectArchive
-import ObjectHistoryFeature
-import PlainText
+import NodeKit
 import Platform
+import Replay
+import UndoFeature
 
 /// This node's archive of objects. Commands read its files themselves, so they need no agent.
 struct NodeArchive {

@@ -1,15 +1,11 @@
-import AgentAPI
 import ArgumentParser
 import Basics
-import KubernetesObjects
 import Membership
-import NodeFiles
-import ObjectArchive
-import ObjectHistoryFeature
-import PastObjects
-import PlainText
+import NodeKit
 import Platform
-import StorageFeature
+import Rules
+import UndoFeature
+import VolumesFeature
 
 struct UndoCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -1,16 +1,11 @@
-import AgentAPI
 import Basics
-import Components
-import EventHistory
-import KubernetesObjects
+import Kubernetes
 import Membership
-import NodeFiles
-import ObjectArchive
-import ObjectHistoryFeature
-import PastObjects
-import PlainText
+import NodeKit
 import Platform
-import Reports
+import Replay
+import Rules
+import UndoFeature
 
 /// Gathers the facts from which the plan of an undo follows.
 struct UndoSurvey {

@@ -1,6 +1,6 @@
 // The log has no change of an object. It has what all nodes must agree on about their archives.
 
-import PlainText
+import Basics
 
 /// Deleted objects that are to come back. Each control-plane node's archive has their values.
 package struct Undo: Hashable, Codable, Sendable {

@@ -1,11 +1,9 @@
-import AgentAPI
-package import ControllerKit
+package import FeatureKit
 import Membership
-package import NodeKit
+import NodeKit
 import Platform
 import Projections
-import VolumeRules
-import Volumes
+package import Rules
 
 extension Storage {
   package func run(_ errand: any Errand, on log: any ClusterLog) async throws -> (any Sendable)? {

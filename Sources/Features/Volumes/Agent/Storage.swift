@@ -1,8 +1,7 @@
-import AgentAPI
-package import NodeKit
+package import FeatureKit
+import NodeKit
 import Platform
 import Projections
-import Volumes
 
 /// Volumes, their trash, their way between nodes, and their backups.
 package struct Storage: AgentFeature {

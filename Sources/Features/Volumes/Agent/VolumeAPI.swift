@@ -1,10 +1,9 @@
 // JSON types about volumes and their backups.
 
-package import AgentAPI
 import Basics
 package import Membership
+package import NodeKit
 package import Projections
-package import Volumes
 
 /// Asks whether some volumes still have what their backups of a round have.
 package struct VolumeComparison: Codable, Sendable {

@@ -1,17 +1,12 @@
-import AgentAPI
 import Basics
-import Components
-import KubernetesClient
-import KubernetesObjects
+package import FeatureKit
+import Kubernetes
 import Logging
 package import Membership
-import NodeFiles
-package import NodeKit
-import PlainText
+import NodeKit
 import Platform
 package import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// What a control-plane node asks of the nodes that have volumes.
 package struct VolumeCalls: FeatureOperation {

@@ -1,15 +1,12 @@
-import AgentAPI
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
 import NIOCore
-import NodeFiles
 import NodeKit
-import NodeOptions
 import Platform
 import Projections
-import Volumes
+import Rules
 
 /// This node's part in backups and transfers. The leader only says when to look: whether a
 /// directory is sent, replaced or retired follows from a confirmed log, so a deposed leader can

@@ -1,16 +1,12 @@
-import AgentAPI
 import Basics
-import ControllerKit
-import KubernetesClient
-import KubernetesObjects
+package import FeatureKit
+import Kubernetes
 import Logging
 package import Membership
-package import NodeKit
-import PlainText
+import NodeKit
 import Platform
 package import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// Answers `muster volume list`, and what `status` and `what-if` say about volumes.
 package struct VolumeQueries: FeatureOperation {

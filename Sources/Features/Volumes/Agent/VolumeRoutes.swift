@@ -1,9 +1,8 @@
 // The routes of volumes and their backups.
 
-package import AgentAPI
 import NIOHTTP1
+package import NodeKit
 package import Projections
-package import Volumes
 
 extension API {
   /// The claims whose data is on the node of the parameter `node`.

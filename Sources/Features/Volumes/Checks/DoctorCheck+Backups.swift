@@ -1,6 +1,6 @@
 // The check of the cluster's backups.
 
-import AgentAPI
+import NodeKit
 import Projections
 
 extension DoctorCheck {

@@ -1,16 +1,12 @@
-import AgentAPI
 import ArgumentParser
-import Backup
 import Basics
-import Components
-import DatastoreCopy
 import Glibc
+import Kubernetes
+import Lifecycle
 import Membership
-import NodeChanges
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
-import StorageFeature
+import VolumesFeature
 
 struct BackupCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

@@ -2,11 +2,10 @@
 // the machine could read.
 
 import ArgumentParser
-import Backup
 import Basics
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 struct BackupSecretOptions: ParsableArguments {

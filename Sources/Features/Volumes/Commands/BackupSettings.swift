@@ -1,19 +1,13 @@
 // What `muster set backup.to=...` does on this machine, before and after the cluster's part.
 
-import AgentAPI
 import ArgumentParser
-import Backup
-import Components
-import Distribution
+import Basics
+import Kubernetes
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import StorageFeature
-import Volumes
-import YAML
+import VolumesFeature
 
 enum BackupSettings {
   /// Fetches restic. A cluster without a key gets this node's, which is created if necessary.

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Platform
-import Volumes
+import VolumesFeature
 
 /// Makes one pass over a volume in a process of its own. The agent starts it for backups and moves.
 struct CopyDirectory: ParsableCommand {

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Volumes
+import VolumesFeature
 
 /// Reads a whole directory in a process of its own. The agents at both ends of a move start it.
 struct DigestDirectory: ParsableCommand {

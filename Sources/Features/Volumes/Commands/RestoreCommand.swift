@@ -1,11 +1,8 @@
 import ArgumentParser
-import Backup
 import Basics
-import Components
+import Kubernetes
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 
 struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {

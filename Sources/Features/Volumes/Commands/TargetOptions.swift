@@ -1,17 +1,13 @@
 // The part of `muster restore` that gets the cluster's backup from the target of `backup.to`.
 
-import AgentAPI
 import ArgumentParser
-import Backup
 import Basics
-import Components
-import Distribution
+import Kubernetes
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Volumes
+import VolumesFeature
 
 struct TargetOptions: ParsableArguments {
   @Option(file: "For a bucket: the file with its access key.")

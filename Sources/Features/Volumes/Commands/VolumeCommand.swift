@@ -1,15 +1,14 @@
 // The volumes of the storage class hostpath. The leader takes the steps of a move or a restore, so
 // they outlive the command.
 
-import AgentAPI
 import ArgumentParser
 import Basics
 import Glibc
 import Membership
+import NodeKit
 import Platform
 import Projections
-import Reports
-import StorageFeature
+import VolumesFeature
 
 struct VolumeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(

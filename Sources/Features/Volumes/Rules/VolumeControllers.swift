@@ -1,5 +1,3 @@
-package import ControllerKit
-
 /// The controllers of volumes, their moves and their backups.
 package let volumeControllers: [any Controller] = [
   VolumeController(),

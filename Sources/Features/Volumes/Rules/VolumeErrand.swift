@@ -1,4 +1,3 @@
-import ControllerKit
 package import Membership
 package import Projections
 

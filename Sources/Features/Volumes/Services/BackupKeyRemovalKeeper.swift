@@ -1,5 +1,5 @@
+import FeatureKit
 import Logging
-import NodeFiles
 import NodeKit
 import Platform
 import Projections

@@ -1,8 +1,6 @@
-import AgentAPI
 package import Basics
 import Membership
-import NodeFiles
-package import NodeOptions
+package import NodeKit
 import Platform
 import Synchronization
 

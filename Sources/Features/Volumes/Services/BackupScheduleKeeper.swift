@@ -1,14 +1,11 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeOptions
-import NodeRuntime
 import Platform
 import Projections
-import Volumes
+import VolumesFeature
 
 /// Takes the scheduled backups whenever this is a control-plane node.
 struct BackupScheduleKeeper: Keeper {

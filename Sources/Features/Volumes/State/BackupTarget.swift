@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// Where backups go: a bucket, a server with SFTP, or a directory that all nodes share.
 package struct BackupTarget: Hashable, Sendable, CustomStringConvertible {

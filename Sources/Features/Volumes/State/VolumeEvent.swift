@@ -3,7 +3,7 @@
 //
 // Nodes are named, since a restored cluster gives the same machines new ids.
 
-import PlainText
+import Basics
 
 /// A volume's way to a node.
 package struct VolumeTransfer: Hashable, Sendable {

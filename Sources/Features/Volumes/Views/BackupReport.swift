@@ -1,6 +1,6 @@
 // What `status` and `doctor` say about backups.
 
-import PlainText
+import Basics
 
 /// The state of a cluster's backups, as one node knows it.
 package struct BackupReport: Codable, Hashable, Sendable {

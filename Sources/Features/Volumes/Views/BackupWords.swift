@@ -1,7 +1,7 @@
 // What reports and events call the parts of a round of backups.
 
+import Basics
 package import Membership
-import PlainText
 
 extension SavedData.Kind {
   /// What follows the time of such a backup wherever that is shown.

@@ -1,7 +1,7 @@
 // The text of `muster volume list`.
 
+import Basics
 import Membership
-import PlainText
 
 extension VolumeList {
   /// Returns a size like `12 MiB`.

@@ -2,7 +2,6 @@
 
 package import Basics
 package import Membership
-import PlainText
 
 /// The volumes of the class hostpath, and what the trash has.
 package struct VolumeList: Codable, Sendable {

@@ -1,6 +1,5 @@
-import Certificates
 import NIOSSL
-package import NodeFiles
+package import NodeKit
 import Platform
 import Synchronization
 import Transport

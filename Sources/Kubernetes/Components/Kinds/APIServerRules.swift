@@ -1,8 +1,7 @@
 import Basics
 import Logging
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Transport
 

@@ -1,7 +1,6 @@
 import Basics
 package import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// muster's own containerd runs only from programs that muster has fetched. It needs no API server.

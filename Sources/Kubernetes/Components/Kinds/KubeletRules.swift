@@ -1,8 +1,7 @@
 import Basics
 import Logging
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// The kubelet waits for its runtime, and for the cluster's word that its machine is not fenced. It

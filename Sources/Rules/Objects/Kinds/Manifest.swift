@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// The kind of a `Manifest`.
 package protocol ManifestKind: Sendable {
@@ -60,15 +60,15 @@ package enum Kinds {
   }
 
   package enum ClusterRole: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.ClusterRole.kind
+    package static let kind: ObjectKind = Rules.ClusterRole.kind
   }
 
   package enum ClusterRoleBinding: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.ClusterRoleBinding.kind
+    package static let kind: ObjectKind = Rules.ClusterRoleBinding.kind
   }
 
   package enum ConfigMap: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.ConfigMap.kind
+    package static let kind: ObjectKind = Rules.ConfigMap.kind
   }
 
   package enum DaemonSet: ManifestKind {
@@ -112,7 +112,7 @@ package enum Kinds {
   }
 
   package enum Pod: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.Pod.kind
+    package static let kind: ObjectKind = Rules.Pod.kind
   }
 
   package enum RoleBinding: ManifestKind {
@@ -121,7 +121,7 @@ package enum Kinds {
   }
 
   package enum Service: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.Service.kind
+    package static let kind: ObjectKind = Rules.Service.kind
   }
 
   package enum ServiceAccount: ManifestKind {
@@ -129,7 +129,7 @@ package enum Kinds {
   }
 
   package enum StatefulSet: ManifestKind {
-    package static let kind: ObjectKind = KubernetesObjects.StatefulSet.kind
+    package static let kind: ObjectKind = Rules.StatefulSet.kind
   }
 
   package enum TLSStore: ManifestKind {

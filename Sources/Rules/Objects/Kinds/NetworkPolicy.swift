@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// Says which pods may reach others.
 package struct NetworkPolicy: APIObject {

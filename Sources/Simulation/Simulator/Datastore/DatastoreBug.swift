@@ -4,7 +4,6 @@ import Datastore
 import Membership
 import Raft
 import Replication
-import Schema
 
 /// A bug planted around the datastore's replicas, to test the simulator.
 package enum DatastoreBug: String, CaseIterable, Sendable {

@@ -2,7 +2,6 @@
 
 import Basics
 import Datastore
-import Linearizability
 import Raft
 import Replication
 

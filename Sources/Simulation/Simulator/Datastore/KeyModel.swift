@@ -1,5 +1,3 @@
-import Linearizability
-
 /// One key, whose values are numbers that are never used twice.
 struct KeyModel: SequentialModel {
   enum Action: Sendable {

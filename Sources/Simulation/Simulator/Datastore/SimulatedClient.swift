@@ -1,7 +1,6 @@
 // A client of one simulated node. It does one thing after another.
 
 import Datastore
-import Linearizability
 import Raft
 import Replication
 

@@ -1,13 +1,9 @@
 // The services of failover, as steps. They decide nothing: the rules are those of the agent.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import NodeControllers
 import Raft
-import Replication
-import Simulator
+import Rules
 
 extension FailoverWorld {
   var state: FailoverState { cluster.setup.failover }
@@ -38,7 +34,7 @@ extension FailoverWorld {
       guard target === machine || !dice.chance(percent: 5) else { continue }
       on(target) { target.signs.hear(machine.id, at: self.time(of: target)) }
     }
-    on(machine, after: LastContacts.interval) { self.beat(machine) }
+    on(machine, after: Outage.heartbeatInterval) { self.beat(machine) }
   }
 
   /// Sends an event to the log. It may arrive long after its sender has given up.

@@ -1,11 +1,8 @@
 // What goes wrong, and what has to hold all the same.
 
-import KubernetesObjects
 import Membership
-import NodeControllers
 import Raft
-import Replication
-import Simulator
+import Rules
 
 extension FailoverWorld {
   func injectFault() {

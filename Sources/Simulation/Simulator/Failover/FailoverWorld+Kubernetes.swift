@@ -2,13 +2,10 @@
 // Deployment whose volume takes one writer.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import NodeControllers
 import Raft
 import Replication
-import Simulator
+import Rules
 
 extension FailoverWorld {
   /// The pods that must never run twice, with their owners.

@@ -3,8 +3,7 @@
 import Basics
 import Membership
 import Raft
-import Replication
-import Simulator
+import Rules
 
 /// What a machine knows of a Service's address, and what the invariants remember of that machine.
 struct ServiceAddressState {

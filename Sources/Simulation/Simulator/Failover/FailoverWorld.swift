@@ -5,13 +5,9 @@
 // A step of a process waits while the process is paused, so a pause falls between any two steps.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import NodeControllers
 import Raft
-import Replication
-import Simulator
+import Rules
 
 /// One seed's run.
 package final class FailoverWorld {

@@ -1,5 +1,4 @@
-import KubernetesObjects
-import Simulator
+import Rules
 
 /// The Nodes and pods in a simulated API server.
 struct SimulatedKubernetes {

@@ -4,10 +4,10 @@
 import Basics
 import Datastore
 import Membership
-import Notifications
 import Projections
 import Raft
 import Replication
+import Rules
 
 /// Tests that the owner hears of each fault, and of its end.
 package final class OwnerTrial {

@@ -5,10 +5,10 @@
 
 import Basics
 import Membership
-import Notifications
 import Projections
 import Raft
 import Replication
+import Rules
 
 /// The memory of one start of an agent.
 final class SimulatedAgent {

@@ -3,7 +3,6 @@
 import Basics
 import Membership
 import Raft
-import Simulator
 
 enum ClientScenarios {
   static let all: [Scenario] = [

@@ -2,7 +2,6 @@
 
 import Membership
 import Raft
-import Simulator
 
 enum CommitScenarios {
   private static let three = Configuration(voters: [1, 2, 3])

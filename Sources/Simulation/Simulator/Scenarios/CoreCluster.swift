@@ -5,7 +5,6 @@
 // (`CoreInvariants`).
 
 import Raft
-import Simulator
 
 /// Raft cores with their disks, and the messages between them. Time is in ticks: an election
 /// timeout is ten, a heartbeat interval one.

@@ -1,7 +1,6 @@
 // Invariants for bare cores, checked in every scenario.
 
 import Raft
-import Simulator
 
 /// Checks figure 3 of the Raft paper, and durability. It relies on the disks, not on what the cores
 /// claim.

@@ -1,7 +1,6 @@
 // The scenarios from 52 to 61 that need whole nodes.
 
 import Membership
-import Simulator
 
 enum DiskScenarios {
   static let all: [Scenario] = [

@@ -3,8 +3,6 @@
 import Membership
 import Raft
 import Replication
-import Schema
-import Simulator
 
 enum MembershipScenarios {
   private static let three = Configuration(voters: [1, 2, 3])

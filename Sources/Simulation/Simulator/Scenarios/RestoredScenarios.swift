@@ -3,7 +3,6 @@
 import Membership
 import Raft
 import Replication
-import Simulator
 
 enum RestoredScenarios {
   static let all: [Scenario] = [

@@ -6,8 +6,6 @@
 // project's list of known consensus bugs. The ten with numbers from 3.8.1 on are bugs that no
 // recorded test data of other implementations catches.
 
-package import Simulator
-
 /// One scripted scenario.
 package struct Scenario: Sendable {
   /// The number and a short name, for example `01-figure-8`.

@@ -2,7 +2,6 @@
 
 package import Basics
 package import Membership
-package import Simulator
 
 /// A world without random faults, with a leader, and short methods for scenarios and tests.
 package struct ScriptedWorld {

@@ -1,7 +1,6 @@
 // Scenarios 3.8.1 to 3.8.10: bugs that no recorded test data of other implementations catches.
 
 import Raft
-import Simulator
 
 enum UnrecordedScenarios {
   private static let three = Configuration(voters: [1, 2, 3])

@@ -1,5 +1,4 @@
-import KubernetesObjects
-import VolumeRules
+import Rules
 
 /// The API server and the scheduler of a `VolumeWorld`.
 struct VolumeObjects {

@@ -2,12 +2,10 @@
 // The decisions are the agent's. The fence hook and the loop around them are models.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 import Raft
-import VolumeRules
+import Rules
 
 /// The truth about the restores that muster begins by itself.
 struct VolumeDeaths {

@@ -1,10 +1,9 @@
 // What goes wrong, what operators type, and what has to hold in the end.
 
-import ControllerKit
 import Membership
 import Projections
 import Raft
-import VolumeRules
+import Rules
 
 extension VolumeWorld {
   func injectFaults() {

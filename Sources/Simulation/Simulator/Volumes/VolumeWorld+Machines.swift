@@ -1,12 +1,10 @@
 // The jobs of the nodes. Each has one step for each volume, and may fail or be cut off at any.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 import Raft
-import VolumeRules
+import Rules
 
 /// A node of a `VolumeWorld`.
 final class VolumeMachine {

@@ -1,9 +1,8 @@
 // What a total loss has to bring back, at any moment.
 
-import KubernetesObjects
 import Membership
 import Projections
-import VolumeRules
+import Rules
 
 extension VolumeWorld {
   /// Chooses backups as a restored cluster would now, and compares them with what `volume list` and

@@ -1,9 +1,9 @@
 // What users do with their claims and their target over months.
 
-import KubernetesObjects
 import Membership
 import Projections
 import Raft
+import Rules
 
 /// An application whose claims change, and the truth about the target.
 struct VolumeWorkload {

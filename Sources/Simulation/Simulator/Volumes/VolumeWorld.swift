@@ -3,13 +3,10 @@
 // models. An application writes one growing number to all of its volumes.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 import Raft
-import Replication
-import VolumeRules
+import Rules
 
 /// One seed's run.
 package final class VolumeWorld {

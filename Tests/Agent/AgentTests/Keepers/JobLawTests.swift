@@ -1,17 +1,15 @@
-import AgentAPI
-import Components
-import Distribution
+import Basics
 import Fakes
+import FeatureKit
 import Foundation
+import Kubernetes
 import NodeKit
-import PlainText
 import Platform
 import Projections
 import Testing
-import Volumes
 
 @testable import Membership
-@testable import StorageFeature
+@testable import VolumesFeature
 
 @Suite("Every call of every job fails, hangs and prints noise", .timeLimit(.minutes(20)))
 struct JobLawTests {

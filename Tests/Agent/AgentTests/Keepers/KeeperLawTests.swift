@@ -1,15 +1,14 @@
 import Basics
 import Fakes
+import FeatureKit
 import Foundation
-import NodeKit
 import Platform
 import Projections
 import Testing
-import Volumes
 
+@testable import Agent
 @testable import Membership
-@testable import NodeServices
-@testable import StorageFeature
+@testable import VolumesFeature
 
 @Suite("Every call of every keeper fails, hangs and prints noise", .timeLimit(.minutes(20)))
 struct KeeperLawTests {
@@ -80,7 +79,7 @@ struct KeeperLawTests {
     }
     let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
     let found = try await LocalMachine.run(
-      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources/Agent"], .longTimeout)
+      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources"], .longTimeout)
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
     // No node is a worker and a control-plane node at once.
     let sharing = owners.values.filter { $0.count > 1 }

@@ -1,19 +1,16 @@
-import AgentAPI
 import Basics
-import Certificates
-import Distribution
 import Fakes
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing
-import Volumes
+import Transport
+import VolumesFeature
 
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
-@testable import NodeServices
+@testable import Agent
+@testable import NodeKit
 @testable import SoftwareFeature
 
 // The keepers of a node's life, which get closures in place of the node.

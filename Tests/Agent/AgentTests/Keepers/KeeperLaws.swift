@@ -1,5 +1,5 @@
-import AgentAPI
 import Fakes
+import FeatureKit
 import Membership
 import NodeKit
 import Platform

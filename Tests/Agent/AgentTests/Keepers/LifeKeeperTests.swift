@@ -1,19 +1,15 @@
-import AgentAPI
 import Basics
-import Certificates
 import FakeKubernetes
 import Fakes
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing
+import Transport
 
-@testable import NodeCommands
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
-@testable import NodeServices
+@testable import Agent
+@testable import NodeKit
 
 @Suite("The keepers of a node's life", .timeLimit(.minutes(5)))
 struct LifeKeeperTests {

@@ -1,13 +1,12 @@
 import Basics
+import FeatureKit
 import Foundation
 import Membership
-import NodeFiles
-import NodeKit
 import Platform
 import Testing
 
-@testable import NodeOptions
-@testable import NodeServices
+@testable import Agent
+@testable import NodeKit
 
 @Suite("The keeper of the node's address")
 struct NodeAddressKeeperTests {

@@ -3,9 +3,9 @@ import Fakes
 import Projections
 import Testing
 
-@testable import AgentAPI
+@testable import Agent
 @testable import Membership
-@testable import NodeServices
+@testable import NodeKit
 @testable import Platform
 
 /// Three nodes with ready API servers, whose answers a test decides.

@@ -1,5 +1,5 @@
-import AgentAPI
 import Membership
+import NodeKit
 
 /// A command, and the laws that it must keep whichever of its calls goes wrong:
 ///

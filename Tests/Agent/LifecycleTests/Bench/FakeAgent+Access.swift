@@ -1,16 +1,12 @@
 // What each act needs of its node.
 
-import AgentAPI
 import Basics
 import Fakes
 import Membership
-import NodeChanges
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import Schema
+import Replication
 
 @testable import Lifecycle
 

@@ -1,9 +1,8 @@
 // The network between fake nodes. As in the agent, the routes lead to the acts.
 
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 @testable import Lifecycle

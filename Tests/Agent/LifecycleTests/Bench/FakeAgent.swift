@@ -1,14 +1,11 @@
-import AgentAPI
 import Basics
 import Fakes
 import Logging
 import Membership
-import NodeFiles
 import Platform
 
 @testable import Lifecycle
-@testable import NodeChanges
-@testable import NodeOptions
+@testable import NodeKit
 
 /// A node without a process, a disk or a network. Whatever could fail goes through `Calls`.
 final class FakeAgent: ActingNode, IntentStore {

@@ -1,9 +1,6 @@
-import AgentAPI
 import Basics
 import Membership
-import NodeFiles
-import NodeOptions
-import PlainText
+import NodeKit
 import Platform
 
 @testable import Lifecycle

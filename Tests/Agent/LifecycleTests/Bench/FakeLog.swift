@@ -1,8 +1,8 @@
-import AgentAPI
 import Fakes
 import Membership
+import NodeKit
 import Platform
-import Schema
+import Replication
 import Testing
 
 /// The log of one cluster, with the real rules and without Raft.

@@ -1,11 +1,10 @@
-import AgentAPI
 import Basics
 import Fakes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
-import Schema
+import Replication
 
 @testable import Lifecycle
 

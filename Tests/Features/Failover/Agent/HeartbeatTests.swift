@@ -1,9 +1,9 @@
 import Basics
-import Certificates
 import Membership
 import Testing
+import Transport
 
-@testable import NodeServices
+@testable import Agent
 
 /// A node and a server, with clocks of different origins.
 private struct HeartbeatPair {

@@ -1,16 +1,12 @@
 import Basics
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
 import Membership
 import Platform
 import Projections
-import Replication
 import Testing
 
-@testable import ControllerKit
-@testable import NodeControllers
-@testable import VolumeRules
+@testable import Rules
 
 @Suite("A machine whose disk is dead, and whose kernel answers") struct BrokenMachineTests {
   /// What the leader knows of n2.

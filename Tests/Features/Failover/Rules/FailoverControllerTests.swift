@@ -1,14 +1,12 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
+import Kubernetes
 import Platform
 import Testing
 
-@testable import ControllerKit
 @testable import Membership
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerBench {
   /// Adds a ready pod on n2, in the namespace shop.

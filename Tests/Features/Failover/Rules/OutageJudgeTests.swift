@@ -1,6 +1,6 @@
 import Basics
 import Membership
-import Replication
+import Rules
 import Testing
 
 @Suite struct OutageJudgeTests {

@@ -1,8 +1,7 @@
-import KubernetesObjects
 import Platform
 import Testing
 
-@testable import NodeControllers
+@testable import Rules
 
 @Suite struct PodPlacementTests {
   private static func object<Object: APIObject>(_ json: String) throws -> Object {

@@ -1,11 +1,9 @@
-import ControllerKit
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
+import Rules
 import Testing
 
 extension ControllerBench {

@@ -1,17 +1,13 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Testing
 
-@testable import AddOnControllers
-@testable import ControllerKit
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerBench {
   /// Adds a webhook for all writes, behind the Service policy/gate.

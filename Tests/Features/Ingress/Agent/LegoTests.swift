@@ -1,6 +1,6 @@
 import Basics
-import IngressRules
 import Platform
+import Rules
 import Testing
 
 @testable import IngressFeature

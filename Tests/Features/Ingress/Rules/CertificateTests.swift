@@ -1,16 +1,14 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Raft
 import Testing
 
-@testable import ControllerKit
-@testable import IngressRules
+@testable import Rules
 
 private let day = Duration.seconds(86_400)
 

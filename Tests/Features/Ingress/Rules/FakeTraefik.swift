@@ -1,10 +1,8 @@
+import Basics
 import FakeKubernetes
-import KubernetesObjects
 import Membership
-import PlainText
-import TraefikReports
 
-@testable import IngressRules
+@testable import Rules
 
 extension Ingress {
   /// Leads one path on some hosts to the Service `web`.

@@ -1,11 +1,9 @@
-import ControllerKit
+import Basics
 import FakeKubernetes
-import KubernetesObjects
 import Membership
-import PlainText
 import Testing
 
-@testable import IngressRules
+@testable import Rules
 
 @Suite struct IngressPlacementTests {
   private static let name = IngressController.objectName

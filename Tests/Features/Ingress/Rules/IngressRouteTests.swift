@@ -1,15 +1,12 @@
-import ControllerKit
-import ControllerLoop
+import Basics
 import FakeKubernetes
-import KubernetesObjects
+import Kubernetes
 import Membership
-import PlainText
 import Platform
 import Projections
 import Testing
-import TraefikReports
 
-@testable import IngressRules
+@testable import Rules
 
 private let admin = Ingress("admin", hosts: ["a.io"], path: "/admin")
   .with(["router.middlewares": "shop-password@kubernetescrd"])

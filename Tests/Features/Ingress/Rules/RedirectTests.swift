@@ -1,12 +1,11 @@
-import ControllerLoop
 import FakeKubernetes
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Testing
 
-@testable import IngressRules
+@testable import Rules
 
 private let asking = ["muster/redirect": "true"]
 

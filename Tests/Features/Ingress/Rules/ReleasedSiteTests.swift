@@ -1,22 +1,19 @@
 import Basics
-import ControllerKit
 import FakeKubernetes
 import Fakes
 import FoundationEssentials
-import KubernetesObjects
 import Membership
-import PlainText
 import Platform
 import Testing
 
-@testable import IngressRules
+@testable import Rules
 
 /// `record-release` has a release order a certificate, and records the objects as site.json.
 @Suite("The site of an earlier release") struct ReleasedSiteTests {
   private struct RecordedList: Decodable { var items: [JSONValue] }
 
   private static let releases = URL(filePath: #filePath).deletingLastPathComponent()
-    .appending(path: "../../../Fixtures/releases")
+    .appending(path: "../../../../Fixtures/releases")
 
   private func recorded<Object: APIObject>(_ kind: String, by release: String) throws -> Object {
     let data = try Data(contentsOf: Self.releases.appending(path: "\(release)/site.json"))

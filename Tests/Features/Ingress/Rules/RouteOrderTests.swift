@@ -1,11 +1,9 @@
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Raft
 import Testing
-import TraefikReports
 
-@testable import IngressRules
+@testable import Rules
 
 private let password = ["router.middlewares": "shop-password@kubernetescrd"]
 

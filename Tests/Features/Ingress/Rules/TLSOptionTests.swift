@@ -1,10 +1,8 @@
+import Basics
 import FakeKubernetes
-import KubernetesObjects
-import PlainText
 import Testing
-import TraefikReports
 
-@testable import IngressRules
+@testable import Rules
 
 private let options = ["router.tls.options": "shop-family@kubernetescrd"]
 

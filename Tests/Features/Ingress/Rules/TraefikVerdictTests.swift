@@ -1,17 +1,13 @@
 import Basics
-import ControllerKit
-import ControllerLoop
 import FakeKubernetes
 import FoundationEssentials
-import KubernetesObjects
+import Kubernetes
 import Membership
-import PlainText
 import Platform
 import Projections
 import Testing
-import TraefikReports
 
-@testable import IngressRules
+@testable import Rules
 
 /// What a real Traefik has said about the Ingresses of these tests.
 private struct Recording {
@@ -20,7 +16,7 @@ private struct Recording {
   var version = TraefikRoute.newestTestedVersion
 
   private func read(_ name: String) throws -> [UInt8] {
-    let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
+    let root = #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
     let path = "/\(root)/Fixtures/traefik/\(version)/\(name)"
     return Array(try Data(contentsOf: URL(filePath: path)))
   }

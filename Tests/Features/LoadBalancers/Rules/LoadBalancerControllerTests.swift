@@ -1,17 +1,13 @@
 import Basics
-import ControllerKit
-import ControllerLoop
-import Controllers
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
+import Kubernetes
 import Membership
-import PlainText
 import Platform
 import Projections
 import Testing
 
-@testable import LoadBalancerRules
+@testable import Rules
 
 extension ControllerBench {
   fileprivate func addService(

@@ -1,5 +1,5 @@
 import Basics
-import Replication
+import Rules
 import Testing
 
 @Suite struct ServiceAddressHoldTests {

@@ -1,9 +1,9 @@
 import Basics
-import KubernetesObjects
 import Membership
 import Platform
-import Probes
+import PodNetwork
 import Projections
+import Rules
 import Testing
 
 @testable import NetworkFeature

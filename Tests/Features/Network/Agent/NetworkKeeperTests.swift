@@ -1,13 +1,12 @@
-import AgentAPI
 import Fakes
+import FeatureKit
 import NodeKit
-import NodeOptions
 import Platform
 import PodNetwork
 import Projections
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 @testable import Membership
 @testable import NetworkFeature
 

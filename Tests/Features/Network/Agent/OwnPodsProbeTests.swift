@@ -1,7 +1,6 @@
 import Basics
 import Membership
 import Platform
-import Probes
 import Projections
 import Testing
 

@@ -1,11 +1,11 @@
-import AgentAPI
+import FeatureKit
 import NodeKit
 import Platform
-import Probes
+import PodNetwork
 import Projections
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 @testable import NetworkFeature
 
 private final class FakeRuntime: PodStarter {

@@ -1,16 +1,14 @@
-import AgentAPI
 import Basics
 import Fakes
-import KubernetesObjects
+import FeatureKit
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Testing
 
 @testable import NetworkFeature
-@testable import NetworkPolicies
 @testable import PodNetwork
+@testable import Rules
 
 private final class FakeFirewall: PolicyFirewall {
   let note = Shared<Bool?>(nil)

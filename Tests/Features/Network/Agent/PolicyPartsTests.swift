@@ -1,8 +1,7 @@
-import AgentAPI
-import KubernetesObjects
 import Membership
-import NetworkPolicies
+import NodeKit
 import Platform
+import Rules
 import Testing
 
 @testable import NetworkFeature

@@ -4,7 +4,6 @@ import Projections
 import Testing
 
 @testable import PodNetwork
-@testable import Probes
 
 @Suite("The rules of the probes")
 struct ProbeRuleTests {

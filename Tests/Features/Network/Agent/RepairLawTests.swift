@@ -1,9 +1,8 @@
 import Basics
 import Fakes
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
-import Probes
 import Projections
 import Testing
 
@@ -173,8 +172,11 @@ struct RepairLawTests {
     let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
     let repairs =
       #"RepairPacing|\.restartKubeProxy|\.remove\w*(Chains|Tables)|brokenSandboxes\.insert"#
+    // The pacing itself, and the kernel's calls, are declared in `Kernel`.
+    let skipped = ["--exclude-dir=Kernel", "--exclude=*.md"]
+    let places = ["Agent", "Features"].map { "\(root)/Sources/\($0)" }
     let files = try await LocalMachine.run(
-      ["grep", "-rlE", repairs, root + "/Sources/Agent"], .longTimeout)
+      ["grep", "-rlE", repairs] + skipped + places, .longTimeout)
     let found = files.split(separator: "\n").compactMap { $0.split(separator: "/").last }
     let covered = try await FakeNode.with { try RepairBench($0).keepers.map { "\(type(of: $0))" } }
     #expect(found.map(String.init).sorted() == covered.map { $0 + ".swift" }.sorted())

@@ -1,9 +1,8 @@
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Testing
 
-@testable import NetworkPolicies
+@testable import Rules
 
 @Suite struct MirrorPodTests {
   private let annotation = "kubernetes.io/config.mirror"

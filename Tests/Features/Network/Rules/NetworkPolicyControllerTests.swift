@@ -1,10 +1,8 @@
-import ControllerLoop
 import FakeKubernetes
-import KubernetesObjects
-import NetworkPolicies
+import Kubernetes
 import Testing
 
-@testable import AddOnControllers
+@testable import Rules
 
 extension ControllerCase {
   static let networkPolicy = ControllerCase(

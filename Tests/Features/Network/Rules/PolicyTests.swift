@@ -1,10 +1,9 @@
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Raft
 import Testing
 
-@testable import NetworkPolicies
+@testable import Rules
 
 /// Draws the parts of policies.
 private struct PolicyDice {

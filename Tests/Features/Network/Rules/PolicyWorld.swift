@@ -1,10 +1,8 @@
 import Basics
 import FoundationEssentials
-import KubernetesObjects
 import Membership
-import PlainText
 
-@testable import NetworkPolicies
+@testable import Rules
 
 /// Pods in the namespaces `a` and `b`, on the nodes n1 and n2.
 struct PolicyWorld {

@@ -1,11 +1,11 @@
-import AgentAPI
 import Basics
 import Fakes
+import FeatureKit
 import Membership
 import NodeKit
-import Notifications
-import NotifyFeature
+import NotificationsFeature
 import Platform
+import Rules
 import Testing
 
 @Suite("Messages to the owner")

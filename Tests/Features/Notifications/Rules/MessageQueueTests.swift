@@ -1,6 +1,6 @@
 import Basics
 import Membership
-import Notifications
+import Rules
 import Testing
 
 extension Concern {

@@ -1,7 +1,6 @@
 import Basics
 import Membership
-import Notifications
-import PlainText
+import Rules
 import Testing
 
 @Suite("Receivers, and what they get")

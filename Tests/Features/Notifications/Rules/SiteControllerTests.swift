@@ -1,15 +1,12 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
-import PlainText
+import Kubernetes
 import Platform
 import Projections
 import Testing
 
-@testable import ControllerKit
-@testable import NodeControllers
+@testable import Rules
 
 extension ControllerBench {
   /// Adds the Ingress shop/site, whose Service shop/web has one pod.

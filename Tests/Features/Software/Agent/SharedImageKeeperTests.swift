@@ -1,11 +1,11 @@
 import Basics
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 @testable import SoftwareFeature
 
 /// A tarball's size is its number, and its path lists its images.

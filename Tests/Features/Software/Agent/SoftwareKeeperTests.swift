@@ -1,6 +1,6 @@
 import Basics
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing

@@ -1,10 +1,10 @@
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing
 
-@testable import NodeServices
+@testable import Agent
 
 @Suite("What follows an upgrade of muster") struct UpgradeKeeperTests {
   @Test("The defaults come once the last node is upgraded, in one rollout")

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Datastore
 @testable import Membership
-@testable import ObjectArchive
 @testable import Platform
 @testable import Raft
+@testable import UndoFeature
 
 @Suite("The archive of objects")
 struct ArchiveTests {

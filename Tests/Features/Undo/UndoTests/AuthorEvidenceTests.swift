@@ -4,7 +4,7 @@ import Testing
 
 @testable import Datastore
 @testable import Membership
-@testable import ObjectArchive
+@testable import UndoFeature
 
 @Suite("When a change happened, and who made it")
 struct AuthorEvidenceTests {

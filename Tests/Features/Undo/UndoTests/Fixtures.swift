@@ -6,7 +6,7 @@ import Testing
 
 @testable import Datastore
 @testable import Membership
-@testable import ObjectArchive
+@testable import UndoFeature
 
 func key(_ path: String) -> ObjectKey { ObjectKey("/registry/" + path) }
 func time(_ seconds: Int) -> Timestamp {

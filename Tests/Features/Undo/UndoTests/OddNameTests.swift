@@ -1,10 +1,10 @@
+import Basics
 import Membership
-import ObjectArchive
-import PlainText
 import Platform
 import Testing
+import UndoFeature
 
-@testable import EventHistory
+@testable import Replay
 
 @Suite struct OddNameTests {
   private static let names = [

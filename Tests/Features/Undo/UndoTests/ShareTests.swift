@@ -3,7 +3,7 @@ import Raft
 import Testing
 
 @testable import Datastore
-@testable import ObjectArchive
+@testable import UndoFeature
 
 @Suite struct ShareTests {
   private var random = SplitMix64(seed: 1)

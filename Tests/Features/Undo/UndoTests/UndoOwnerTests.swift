@@ -1,10 +1,9 @@
 import Basics
-import PlainText
 import Testing
 
 @testable import Datastore
-@testable import ObjectArchive
-@testable import PastObjects
+@testable import UndoFeature
+@testable import muster
 
 @Suite("After an undo, the owners of the objects go on")
 struct UndoOwnerTests {

@@ -1,12 +1,12 @@
+import Basics
 import Foundation
-import PlainText
 import Testing
 
 @testable import Datastore
-@testable import KubernetesObjects
-@testable import ObjectArchive
-@testable import PastObjects
 @testable import Platform
+@testable import Rules
+@testable import UndoFeature
+@testable import muster
 
 @Suite("Undo")
 struct UndoTests {

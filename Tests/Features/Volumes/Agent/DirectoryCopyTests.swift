@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @testable import Platform
-@testable import Volumes
+@testable import VolumesFeature
 
 @Suite final class DirectoryCopyTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString

@@ -1,16 +1,14 @@
 import Basics
 import Fakes
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 import Testing
-import Volumes
+import VolumesFeature
 
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
-@testable import NodeServices
+@testable import Agent
+@testable import NodeKit
 
 @Suite struct LocalBackupTests {
   /// Returns a bench with the scheduler of a server without the option `backup`.

@@ -1,11 +1,11 @@
 import Fakes
+import FeatureKit
 import Membership
-import NodeFiles
 import NodeKit
 import Platform
 import Testing
 
-@testable import Volumes
+@testable import VolumesFeature
 
 @Suite("The copy for a backup is only a cache", .timeLimit(.minutes(5)))
 struct PersistentCopyTests {

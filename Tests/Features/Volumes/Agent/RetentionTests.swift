@@ -1,13 +1,12 @@
 import Fakes
-import NodeFiles
+import FeatureKit
 import NodeKit
-import ObjectHistoryFeature
 import Platform
 import Projections
 import Testing
-import Volumes
+import UndoFeature
 
-@testable import StorageFeature
+@testable import VolumesFeature
 
 @Suite("When the trash and the history lose data", .timeLimit(.minutes(5)))
 struct RetentionTests {

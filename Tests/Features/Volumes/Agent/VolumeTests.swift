@@ -1,12 +1,11 @@
-import AgentAPI
 import Foundation
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 import Testing
 
-@testable import Volumes
+@testable import VolumesFeature
 
 @Suite final class VolumeTests: Sendable {
   private let base = FileManager.default.temporaryDirectory.path + "/" + UUID().uuidString

@@ -2,9 +2,9 @@ import Basics
 import Foundation
 import Testing
 
-@testable import Backup
 @testable import Membership
 @testable import Platform
+@testable import muster
 
 @Suite struct BackupFileTests {
   private static let blocks = ["first secret", "second secret", "third"].map { Array($0.utf8) }
@@ -78,7 +78,7 @@ import Testing
 
   @Test("A recorded backup stays readable with its passphrase")
   func recorded() throws {
-    let path = FileSystem.parent(of: #filePath) + "/../../../Fixtures/backups/format-1.backup"
+    let path = FileSystem.parent(of: #filePath) + "/../../../../Fixtures/backups/format-1.backup"
     let backup = try CheckedBackup(path) {
       try BackupSecret(Array("only for this test\r\n".utf8), origin: "the passphrase")
     }

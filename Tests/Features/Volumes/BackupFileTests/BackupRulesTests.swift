@@ -1,18 +1,14 @@
 import Basics
 import Foundation
 import Membership
-import PlainText
 import Projections
 import Testing
 
-@testable import AgentAPI
-@testable import Backup
-@testable import Certificates
-@testable import NodeCommands
-@testable import NodeFiles
-@testable import NodeOptions
-@testable import NodeRuntime
+@testable import Agent
+@testable import NodeKit
 @testable import Platform
+@testable import Transport
+@testable import muster
 
 @Suite struct BackupRulesTests {
   @Test("A schedule has a time, a number and an absolute folder")

@@ -2,8 +2,8 @@ import Basics
 import Testing
 
 @testable import Datastore
-@testable import DatastoreCopy
 @testable import Membership
+@testable import muster
 
 @Suite("Another cluster's objects, beside the Kubernetes that muster runs")
 struct ForeignObjectsTests {

@@ -8,10 +8,9 @@ import Membership
 import Raft
 import Testing
 
-@testable import Backup
-@testable import DatastoreCopy
-@testable import NodeFiles
+@testable import NodeKit
 @testable import Platform
+@testable import muster
 
 @Suite("Mutated backups and exports") final class MutationTests {
   private let path = NSTemporaryDirectory() + "/mutation-" + UUID().uuidString

@@ -1,16 +1,13 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Testing
 
-@testable import ControllerKit
-@testable import VolumeRules
+@testable import Rules
 
 extension ControllerCase {
   static let backups = ControllerCase(

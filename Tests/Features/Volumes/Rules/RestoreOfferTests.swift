@@ -1,15 +1,12 @@
 import Basics
 import FakeKubernetes
 import Fakes
-import KubernetesObjects
 import Membership
 import Platform
 import Projections
-import Replication
 import Testing
 
-@testable import ControllerKit
-@testable import VolumeRules
+@testable import Rules
 
 @Suite("An automatic restore that is under way") struct RestoreOfferTests {
   private static let withdrawal = "record the withdrawal for shop/a"

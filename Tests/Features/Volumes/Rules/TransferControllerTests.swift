@@ -1,13 +1,11 @@
-import ControllerLoop
 import FakeKubernetes
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Testing
 
-@testable import ControllerKit
-@testable import KubernetesObjects
-@testable import VolumeRules
+@testable import Rules
 
 extension PersistentVolume.Spec {
   /// Binds it to a host name, as operators do, and as release 0.3.0 did.

@@ -1,15 +1,12 @@
 import Basics
-import ControllerLoop
 import FakeKubernetes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Membership
 import Platform
 import Projections
 import Testing
 
-@testable import ControllerKit
-@testable import VolumeRules
+@testable import Rules
 
 extension ControllerBench {
   fileprivate func addClaim(_ name: String, on node: String?) throws {

@@ -1,12 +1,10 @@
-import ControllerKit
-import ControllerLoop
 import FakeKubernetes
 import Fakes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Logging
 import Platform
 import Projections
+import Rules
 
 /// One controller in the agent's loop, with a fake API server that has the Nodes n1 to n3.
 final class ControllerBench: Sendable {

@@ -1,17 +1,10 @@
-import AddOnControllers
 import Basics
-import ControllerKit
-import ControllerLoop
 import Fakes
-import IngressRules
-import LoadBalancerRules
+import Kubernetes
 import Membership
-import NodeControllers
 import Platform
 import Projections
-import Replication
-import TraefikReports
-import VolumeRules
+import Rules
 
 /// The node on which controllers run, with its log and the other machines.
 final class FakeHost: ControllerHost {

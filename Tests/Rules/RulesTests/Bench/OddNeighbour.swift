@@ -1,9 +1,9 @@
+import Basics
 import FakeKubernetes
-import PlainText
 import Platform
 import Raft
 
-@testable import KubernetesObjects
+@testable import Rules
 
 /// Fills one namespace with odd objects, many of which point to those of `shop`.
 struct OddNeighbour {

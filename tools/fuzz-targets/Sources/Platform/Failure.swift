@@ -1,1 +1,1 @@
-../../../../Sources/Platform/Platform/Failure.swift
+../../../../Sources/Base/Platform/Failure.swift

@@ -1,1 +1,1 @@
-../../../../Sources/Platform/Platform/FileStatus.swift
+../../../../Sources/Base/Platform/FileStatus.swift

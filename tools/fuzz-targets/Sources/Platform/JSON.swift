@@ -1,1 +1,1 @@
-../../../../Sources/Platform/Platform/JSON.swift
+../../../../Sources/Base/Platform/JSON.swift

@@ -1,1 +1,1 @@
-../../../../Sources/Platform/Platform/JSONText.swift
+../../../../Sources/Base/Platform/JSONText.swift

@@ -1,1 +1,1 @@
-../../../../Sources/Platform/Platform/Quoting.swift
+../../../../Sources/Base/Platform/Quoting.swift

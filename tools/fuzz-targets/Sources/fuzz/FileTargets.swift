@@ -1,1 +1,1 @@
-../../../../Tests/Operations/FuzzTests/FileTargets.swift
+../../../../Tests/Commands/FuzzTests/FileTargets.swift

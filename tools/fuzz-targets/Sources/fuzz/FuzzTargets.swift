@@ -1,1 +1,1 @@
-../../../../Tests/Operations/FuzzTests/FuzzTargets.swift
+../../../../Tests/Commands/FuzzTests/FuzzTargets.swift

@@ -1,1 +1,1 @@
-../../../../Tests/Operations/FuzzTests/MessageTargets.swift
+../../../../Tests/Commands/FuzzTests/MessageTargets.swift

@@ -1,1 +1,1 @@
-../../../../Tests/Operations/FuzzTests/ObjectTargets.swift
+../../../../Tests/Commands/FuzzTests/ObjectTargets.swift

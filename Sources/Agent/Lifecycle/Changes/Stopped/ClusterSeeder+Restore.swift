@@ -1,16 +1,12 @@
 // Begins a cluster with what was unpacked from a backup.
 
-import AgentAPI
-package import Certificates
 package import Datastore
 package import Membership
-package import NodeFiles
-package import NodeOptions
+package import NodeKit
 import Platform
 import Raft
 import Replication
-import Reports
-import Schema
+package import Transport
 
 /// What a new cluster takes from a backup.
 package struct RestoredContent {

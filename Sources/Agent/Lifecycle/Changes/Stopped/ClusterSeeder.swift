@@ -10,25 +10,19 @@
 // last; from then on, a start completes the switch. A crash therefore leaves either the old or the
 // new state.
 
-import AgentAPI
 import Basics
-import Certificates
 import Crypto
 import Datastore
-import DatastoreNode
-import EventHistory
+import DatastoreServer
 import EventLog
 import FoundationEssentials
-import Hooks
 import Membership
-import NodeFiles
-package import NodeOptions
-import PlainText
+package import NodeKit
 import Platform
 import Raft
+import Replay
 import Replication
-import Reports
-import Schema
+import Transport
 
 /// Creates a cluster with the history of another one in a data directory.
 package struct ClusterSeeder {

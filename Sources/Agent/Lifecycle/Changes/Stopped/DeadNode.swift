@@ -1,14 +1,12 @@
 // What a new cluster takes from the disk of a dead node besides the history: the node's name, the
 // Kubernetes CA, the files of settings and a signature, which proves the succession to workers.
 
-package import AgentAPI
 import Basics
-import Certificates
 import Membership
 import NIOPosix
-import NodeFiles
-import PlainText
+package import NodeKit
 package import Platform
+import Transport
 
 /// The data directory of a dead node whose log seeds a new cluster.
 struct DeadNode {

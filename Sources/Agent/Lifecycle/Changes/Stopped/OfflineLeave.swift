@@ -2,8 +2,7 @@
 // control-plane node that has lost its log. The next start carries it out first, so that no damaged
 // file prevents it.
 
-import AgentAPI
-package import NodeFiles
+package import NodeKit
 package import Platform
 import Projections
 

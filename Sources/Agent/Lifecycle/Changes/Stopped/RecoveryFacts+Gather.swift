@@ -1,13 +1,12 @@
 // Gathers the facts for `muster recover`. It changes nothing and takes no lock, so an agent can
 // start meanwhile.
 
-import AgentAPI
 import Basics
-import Certificates
 import Membership
-package import NodeFiles
+package import NodeKit
 package import Platform
 package import Projections
+import Transport
 
 extension RecoveryFacts {
   /// Describes a node without looking at it.

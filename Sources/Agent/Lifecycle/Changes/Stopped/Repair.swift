@@ -5,14 +5,13 @@
 // and the last known index. If the node has peers, it then abstains until it has fetched the
 // missing events. If it has none, the missing events are lost, and the operator must confirm that.
 
-import AgentAPI
 package import Basics
 import EventLog
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 import Raft
-import Schema
+import Replication
 
 /// The diagnosis and the repair of a stopped node's log.
 package struct Repair: Sendable {

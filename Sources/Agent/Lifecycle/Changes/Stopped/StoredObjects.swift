@@ -1,12 +1,11 @@
 // Reads the Kubernetes objects in a node's files: for a new cluster that takes them over, and for
 // an export where no majority serves them.
 
-import AgentAPI
 import Basics
 package import Datastore
-package import DatastoreNode
+package import DatastoreServer
 import Membership
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 extension StoredDatastore {

@@ -1,9 +1,5 @@
-import AddOnControllers
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Gets and renews the certificates that Ingresses name, from a CA that speaks ACME. All of

@@ -1,8 +1,5 @@
-import AddOnControllers
 package import Basics
-package import KubernetesObjects
 package import Membership
-import PlainText
 
 extension CertificateOrder {
   /// Where the ingress answers the challenges of HTTP-01.

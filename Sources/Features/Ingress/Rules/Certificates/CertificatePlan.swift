@@ -1,9 +1,5 @@
-import AddOnControllers
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// One pass of the `CertificateController`: which orders begin and end, and what is missing.

@@ -1,7 +1,5 @@
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// The names that Ingresses want in one Secret.
 struct DesiredCertificate {

@@ -1,5 +1,4 @@
 import Basics
-import ControllerKit
 
 /// Says when an order may be sent. The limits stay below those that Let's Encrypt publishes: 5
 /// failed validations of a name in an hour, 5 certificates for the same names in a week, and 300

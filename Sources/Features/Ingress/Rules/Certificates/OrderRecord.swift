@@ -1,7 +1,5 @@
 import Basics
-import KubernetesObjects
 import Membership
-import PlainText
 
 /// The recent orders of some names for one Secret. It is a ConfigMap in `kube-system`, so it
 /// outlasts a leader, and the owner of the Ingress cannot reset it. An order is noted before it is

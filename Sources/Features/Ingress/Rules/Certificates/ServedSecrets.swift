@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// The Secrets whose certificates Traefik serves. It announces the end of those that muster does

@@ -1,4 +1,4 @@
-import PlainText
+import Basics
 
 /// The hosts of Ingresses and certificates.
 package enum HostName {

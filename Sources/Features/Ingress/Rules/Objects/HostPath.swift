@@ -1,6 +1,3 @@
-import KubernetesObjects
-import TraefikReports
-
 /// One path of an Ingress on one host.
 struct HostPath {
   /// Empty for any host.

@@ -1,6 +1,5 @@
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// The annotations that work on other clusters, and that a provider passes over in silence.
 enum IgnoredAnnotations {

@@ -1,6 +1,5 @@
-package import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// The provider of Traefik that serves an Ingress.
 package enum IngressProvider { case standard, nginx }

@@ -1,6 +1,5 @@
-package import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// The annotations that keep strangers out, here or on other clusters.
 package enum IngressProtection {

@@ -1,5 +1,3 @@
-import KubernetesObjects
-
 /// Why the provider for the class `nginx` leaves out a whole Ingress.
 enum NginxOmission {
   case snippet(String)

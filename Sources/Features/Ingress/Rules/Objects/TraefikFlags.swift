@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 
 /// The arguments that the operator has given Traefik, as settings `traefik.FLAG`.
 struct TraefikFlags {

@@ -1,9 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
-import TraefikReports
 
 /// The objects that muster adds for the users' Ingresses: copies, denials and redirects.
 struct AddedRoutes {

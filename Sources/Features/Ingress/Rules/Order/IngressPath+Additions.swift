@@ -1,5 +1,4 @@
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// The Ingresses that muster adds for a path.
 extension IngressPath {

@@ -1,6 +1,3 @@
-import KubernetesObjects
-import TraefikReports
-
 /// One path of an Ingress on one host, and the priority that Traefik gives it.
 struct IngressPath {
   enum Role {

@@ -1,7 +1,4 @@
-import ControllerKit
-import KubernetesObjects
-import PlainText
-import TraefikReports
+import Basics
 
 /// One route of an IngressRoute.
 struct IngressRouteRule {

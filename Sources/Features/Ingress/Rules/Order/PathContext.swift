@@ -1,6 +1,4 @@
-import ControllerKit
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// What the route of a path depends on, beside its own Ingress.
 struct PathContext {

@@ -1,5 +1,3 @@
-import KubernetesObjects
-
 /// Finds the routes that give each request to its most specific path, as Kubernetes specifies.
 ///
 /// Traefik ranks routes by the length of their rules, so the prefix `/` beats the exact `/admin`.

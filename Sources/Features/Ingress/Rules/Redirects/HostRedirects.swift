@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// Redirects whole hosts to HTTPS: those that an Ingress with `muster/redirect` names in a rule
 /// without a path. That is how IngressRoutes and Gateways get a redirect.

@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// Turns the redirects that a release up to 0.7.0 has stored into annotations, once.
 ///

@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// The errors in Traefik's log. Its API lists only the routes that a provider has made, so only the
 /// log says why a provider has left out an Ingress or a middleware.

@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// One HTTP route of a running Traefik, as its API lists it.
 package struct TraefikRoute: Equatable, Sendable {

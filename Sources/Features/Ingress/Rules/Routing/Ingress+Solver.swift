@@ -1,5 +1,4 @@
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// cert-manager proves a name with an Ingress of its own, its solver. That has no TLS options, so
 /// it would cost its host the client certificates. Traefik's standard provider therefore skips

@@ -1,7 +1,5 @@
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// Finds the faults of an Ingress about which Traefik says nothing.
 struct IngressCheck {

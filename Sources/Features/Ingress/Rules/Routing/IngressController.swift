@@ -1,9 +1,5 @@
-package import AddOnControllers
 import Basics
-package import ControllerKit
-package import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Runs Traefik on the servers or on chosen nodes, behind a Service of the type LoadBalancer.

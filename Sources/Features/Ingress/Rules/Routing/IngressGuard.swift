@@ -1,7 +1,4 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// Keeps out the Ingresses for which Traefik has no safe answer.
 enum IngressGuard {

@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// What is wrong with one Ingress.

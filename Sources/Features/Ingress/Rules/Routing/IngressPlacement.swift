@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// The nodes that run Traefik. Its account reads every Secret, and each of them has its token.

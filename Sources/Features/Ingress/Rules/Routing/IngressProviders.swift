@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// Which of Traefik's providers the cluster needs, beside the one for Ingresses.

@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// Keeps the routes that muster adds, and names each Ingress that is not served as written.

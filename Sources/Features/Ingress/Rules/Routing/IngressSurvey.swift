@@ -1,7 +1,5 @@
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 /// One look at the users' Ingresses, which finds what is wrong with each.

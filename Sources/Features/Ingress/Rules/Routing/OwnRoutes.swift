@@ -1,7 +1,4 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
-import PlainText
+import Basics
 
 /// The Ingresses with which muster adds routes of its own. Traefik follows those at once, where a
 /// change of its file would take a minute to reach the pods.

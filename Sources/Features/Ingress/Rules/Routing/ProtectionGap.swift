@@ -1,5 +1,3 @@
-import KubernetesObjects
-
 /// Why the protection of an Ingress has no effect, and the cure.
 struct ProtectionGap {
   let reason: String

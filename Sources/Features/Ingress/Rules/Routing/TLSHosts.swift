@@ -1,5 +1,3 @@
-import KubernetesObjects
-
 /// The TLS options that the routes of each host ask for. Traefik gives a host the default options,
 /// without client certificates, if its routes disagree.
 struct TLSHosts {

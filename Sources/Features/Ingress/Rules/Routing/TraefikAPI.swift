@@ -1,8 +1,5 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 
 /// Lets muster read Traefik's list of routes, and keeps the rest of Traefik's API from everybody.
 ///

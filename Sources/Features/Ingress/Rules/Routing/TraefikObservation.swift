@@ -1,11 +1,6 @@
-import AddOnControllers
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
-import TraefikReports
 
 /// What a running Traefik says about its routes, and since when that can be believed.
 struct TraefikObservation {

@@ -1,9 +1,5 @@
-import AddOnControllers
 import Basics
-import ControllerKit
-import KubernetesObjects
 package import Membership
-import PlainText
 import Projections
 
 /// The image, the arguments and the probes of Traefik.

@@ -1,10 +1,6 @@
-import AddOnControllers
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
-import TraefikReports
 
 /// Turns Traefik's words about a missing or faulty route into a problem with a cure.
 struct TraefikVerdict {

@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Finds the allow-lists that contain a trusted proxy. Traefik checks the address of the

@@ -1,11 +1,10 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NodeKit
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 /// Takes this node's steps in a switch to WireGuard or away from it, and has its key recorded.

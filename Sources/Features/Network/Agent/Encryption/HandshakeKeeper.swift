@@ -1,7 +1,7 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeKit
 import Platform
 import PodNetwork
 import Projections

@@ -1,16 +1,10 @@
-import AddOnControllers
-import AgentAPI
 import Basics
-import Components
-import ControllerKit
-import ControllerLoop
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
-import NetworkPolicies
-import NodeFiles
 import NodeKit
 import Platform
+import Rules
 
 /// Brings the NetworkPolicies from the control plane to the nodes, and explains them.
 struct PolicyCalls: FeatureOperation {

@@ -1,9 +1,9 @@
-import AgentAPI
-import Components
-import NetworkPolicies
+import FeatureKit
+import Kubernetes
 import NodeKit
 import Platform
 import Projections
+import Rules
 
 /// Gets the rules for this node's pods from the control plane.
 struct PolicyFetchKeeper: Keeper {

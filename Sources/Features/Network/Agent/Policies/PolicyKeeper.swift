@@ -1,13 +1,13 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NetworkPolicies
 import NodeKit
 import Platform
 import PodNetwork
 import Projections
+import Rules
 
 /// Keeps the NetworkPolicies in force on this machine, and lets a new pod start once it is guarded.
 struct PolicyKeeper: Keeper {

@@ -1,9 +1,9 @@
-import AgentAPI
 import Basics
-import Components
+import Kubernetes
 import Membership
-import NetworkPolicies
+import NodeKit
 import Platform
+import Rules
 
 /// The parts of the NetworkPolicies that this server has last computed for each node. A part is
 /// encoded for its version only if it has changed, since a comparison costs a hundredth of that.

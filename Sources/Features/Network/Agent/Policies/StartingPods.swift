@@ -1,5 +1,5 @@
-import NetworkPolicies
 import Platform
+import Rules
 
 /// The new pods of this node that wait for their NetworkPolicies.
 final class StartingPods: Sendable {

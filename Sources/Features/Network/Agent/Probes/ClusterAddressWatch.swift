@@ -1,10 +1,10 @@
 import Basics
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
-import NodeKit
 import Platform
-import Probes
+import PodNetwork
+import Rules
 
 /// Watches the Services and their endpoints for the addresses that must answer on this node. The
 /// watch begins with the first question.

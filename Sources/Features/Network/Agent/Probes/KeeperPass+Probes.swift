@@ -1,5 +1,5 @@
-import NodeKit
-import Probes
+import FeatureKit
+import PodNetwork
 import Projections
 
 extension KeeperPass {

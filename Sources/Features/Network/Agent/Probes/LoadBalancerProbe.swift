@@ -1,7 +1,7 @@
 import Basics
 import Membership
 import Platform
-import Probes
+import PodNetwork
 import Projections
 
 /// Connects to this machine's LoadBalancers in turn, from the place that stands for the outside.

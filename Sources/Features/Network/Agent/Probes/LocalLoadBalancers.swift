@@ -1,11 +1,10 @@
 import Basics
-import KubernetesClient
-import KubernetesObjects
-import LoadBalancerRules
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
-import NodeOptions
 import Platform
+import Rules
 
 /// A TCP port at which visitors of a LoadBalancer arrive on this machine.
 struct LoadBalancerPort: Equatable, Sendable {

@@ -1,10 +1,10 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
 import Platform
-import Probes
+import PodNetwork
 import Projections
 
 /// On a control-plane node, keeps connecting to the kubelets and agents of the others, in turn.

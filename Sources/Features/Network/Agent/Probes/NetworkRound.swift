@@ -1,9 +1,8 @@
 import Basics
-import Components
+import Kubernetes
 import Membership
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 extension ProbedNetwork.Peer {

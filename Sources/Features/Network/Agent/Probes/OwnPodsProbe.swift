@@ -3,7 +3,6 @@ import Logging
 import Membership
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 /// Calls the real pods of this node in turn, since each has a link of its own that can break.

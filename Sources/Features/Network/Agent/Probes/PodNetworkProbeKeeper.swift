@@ -1,12 +1,11 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
 import NodeKit
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 /// Keeps trying what a pod of this node does in the network. At a failure it has the network

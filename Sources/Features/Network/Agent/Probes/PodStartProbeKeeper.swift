@@ -1,10 +1,10 @@
-import AgentAPI
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
 import NodeKit
 import Platform
-import Probes
+import PodNetwork
 import Projections
 
 /// Starts a pod on this node: when the agent starts, when the runtime's programs have changed, and

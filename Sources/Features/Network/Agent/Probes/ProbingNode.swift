@@ -1,5 +1,5 @@
-import AgentAPI
 import Membership
+import NodeKit
 
 /// The node and the family that a question about probes names.
 struct ProbingNode: Equatable, Sendable {

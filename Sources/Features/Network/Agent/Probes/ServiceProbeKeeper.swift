@@ -1,10 +1,9 @@
 import Basics
-import Components
+import FeatureKit
+import Kubernetes
 import Logging
-import NodeKit
 import Platform
 import PodNetwork
-import Probes
 import Projections
 
 /// Keeps trying the Services and hostPorts, as a pod of this node would. If one stays dead although

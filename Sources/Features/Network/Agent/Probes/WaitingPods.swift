@@ -1,7 +1,7 @@
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Logging
 import Platform
+import Rules
 
 /// Watches the pods of this node that have not started. The first call starts the watch.
 struct WaitingPods: Sendable {

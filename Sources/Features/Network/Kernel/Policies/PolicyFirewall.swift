@@ -1,8 +1,8 @@
 package import Basics
 import Membership
-package import NetworkPolicies
-package import NodeFiles
+package import NodeKit
 import Platform
+package import Rules
 
 /// What the keeper of the NetworkPolicies needs from its machine.
 package protocol PolicyFirewall: Sendable {

@@ -1,10 +1,9 @@
+import Basics
 import FoundationEssentials
-import KubernetesObjects
 import Membership
-package import NetworkPolicies
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
+package import Rules
 
 /// muster as the last CNI plugin of its network. It holds a new pod back until its rules are in
 /// force, so that its first connection works.

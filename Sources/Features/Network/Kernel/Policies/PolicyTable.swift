@@ -4,7 +4,7 @@
 // Packets are dropped and never rejected, so that a client which comes too early tries again.
 
 package import Membership
-package import NetworkPolicies
+package import Rules
 
 /// The table of nftables that enforces NetworkPolicies on one node, as a pure function.
 package struct PolicyTable: Sendable {

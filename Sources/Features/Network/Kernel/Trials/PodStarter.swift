@@ -3,11 +3,10 @@
 
 import Basics
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import Glibc
 import Membership
 import NIOCore
-import PlainText
 package import Platform
 
 /// A container runtime, as the probes use it. Each call throws why it has failed.

@@ -1,6 +1,6 @@
 import Basics
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 
 /// The private keys of this node. It has two while the log does not have the newer one, so that a

@@ -1,7 +1,6 @@
 package import Basics
 package import Datastore
 import Membership
-import PlainText
 import Platform
 
 /// A moment of the objects' history.

@@ -3,7 +3,7 @@
 
 import Basics
 package import Datastore
-import Zlib
+import Platform
 
 extension ArchiveWriter {
   /// Withholds old values until the archive fits, or nobody takes more than a share.

@@ -5,8 +5,7 @@ import Basics
 package import Datastore
 import Glibc
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// Changes an archive. Only the agent has one.

@@ -13,7 +13,7 @@
 import Basics
 import Datastore
 import Membership
-import Zlib
+import Platform
 
 /// Changes of some revisions, or a part of a base.
 package struct Block: Equatable, Sendable {

@@ -1,5 +1,5 @@
+import Basics
 import Membership
-import PlainText
 import Platform
 
 /// The key under which an API server stores an object, like `/registry/deployments/shop/web`.

@@ -1,7 +1,6 @@
 import Datastore
 import Glibc
 import Platform
-import Zlib
 
 /// A file of the archive is not what was written.
 package struct DamagedArchive: Error, CustomStringConvertible {

@@ -1,8 +1,7 @@
 import Basics
 import Membership
-package import ObjectArchive
-import PlainText
 import Projections
+package import UndoFeature
 
 /// What `muster history` prints. The keys of its JSON are stable.
 package struct ChangeList: Encodable, Sendable {

@@ -1,6 +1,6 @@
 import Basics
 import Membership
-package import ObjectArchive
+package import UndoFeature
 
 /// What the same author deleted just before and after an object, in any namespace or in none, and
 /// what is still deleted.

@@ -1,6 +1,6 @@
 import Basics
 import Membership
-package import ObjectArchive
+package import UndoFeature
 
 /// What the same author deleted in a namespace just before an object, as `kubectl delete -f` and
 /// `helm uninstall` do.

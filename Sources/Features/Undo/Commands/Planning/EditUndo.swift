@@ -1,7 +1,7 @@
-import KubernetesObjects
-package import ObjectArchive
-package import PlainText
+package import Basics
 import Platform
+import Rules
+package import UndoFeature
 
 /// Takes an object back to an earlier version, by an ordinary update.
 package struct EditUndo: Sendable {

@@ -1,7 +1,7 @@
-import KubernetesObjects
+package import Basics
 import Membership
-package import PlainText
 import Platform
+import Rules
 
 /// How one field of an object has changed.
 package struct FieldChange: Encodable, Equatable, Sendable {

@@ -1,6 +1,6 @@
 // What an undo has to know about Helm, which records each revision of a release in a Secret.
 
-package import ObjectArchive
+package import UndoFeature
 
 extension ObjectKey {
   /// The release and its revision, if this is such a record.

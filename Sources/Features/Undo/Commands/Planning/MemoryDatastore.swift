@@ -1,8 +1,8 @@
 import Datastore
-import EtcdAPI
+import DatastoreServer
 import NIOCore
 import NIOPosix
-import ObjectArchive
+import UndoFeature
 
 /// Serves some objects to one API server. Confined to an event loop.
 final class MemoryDatastore: EtcdBackend {

@@ -1,11 +1,11 @@
-package import Components
+package import Basics
 import Glibc
-import KubernetesObjects
+package import Kubernetes
 import Membership
-package import NodeFiles
-package import ObjectArchive
-package import PlainText
+package import NodeKit
 import Platform
+import Rules
+package import UndoFeature
 
 /// Turns archived values into what kubectl prints.
 package struct ObjectDecoder: Sendable {

@@ -1,9 +1,8 @@
 import Basics
-import KubernetesObjects
 import Membership
-package import ObjectArchive
-import PlainText
 import Platform
+import Rules
+package import UndoFeature
 
 /// A kind and perhaps a name, as people type them for kubectl: `deploy/web`, `Deployment web`.
 package struct ObjectName: Sendable {

@@ -4,18 +4,18 @@
 // namespace that has nothing but loopback, which one thread of this process has entered. Its files
 // are in memory, and it dies with that thread: nothing is left even after kill -9.
 
+package import Basics
 import CLinux
-import Certificates
-package import Components
 import Datastore
 import Glibc
-import KubernetesObjects
+package import Kubernetes
 import Membership
 import NIOCore
 import NIOPosix
-package import ObjectArchive
-package import PlainText
 import Platform
+import Rules
+import Transport
+package import UndoFeature
 
 /// A temporary API server that only reads.
 package final class PastServer {

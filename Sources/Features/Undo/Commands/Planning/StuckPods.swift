@@ -1,4 +1,4 @@
-package import PlainText
+package import Basics
 
 /// The pods that keep a StatefulSet from returning to its earlier template. Kubernetes waits for a
 /// pod to get ready before it replaces it, and one with a bad image never does.

@@ -1,6 +1,6 @@
 // Which claims an application needs for its data.
 
-package import ObjectArchive
+package import UndoFeature
 
 extension ObjectKey {
   package var isClaim: Bool { parts.resource == "persistentvolumeclaims" }

@@ -1,8 +1,8 @@
 // What the operator reads of a plan.
 
+import Basics
 import Membership
-import ObjectArchive
-import PlainText
+import UndoFeature
 
 extension UndoPlan {
   private static let commandLimit = 20

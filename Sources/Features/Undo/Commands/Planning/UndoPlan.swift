@@ -2,9 +2,8 @@
 
 package import Basics
 import Membership
-package import ObjectArchive
-import PlainText
 import Platform
+package import UndoFeature
 
 /// The objects that come back, and those that cannot.
 package struct UndoPlan: Sendable {

@@ -1,8 +1,7 @@
 import Basics
 import Membership
-package import ObjectArchive
-import PlainText
 import Platform
+package import UndoFeature
 
 /// What `muster undo` takes back: it follows from the object's changes.
 package struct UndoTarget: Sendable {

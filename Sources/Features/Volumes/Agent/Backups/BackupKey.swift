@@ -2,9 +2,7 @@ import Basics
 import Crypto
 import FoundationEssentials
 package import Membership
-import PlainText
 package import Platform
-import YAML
 
 /// The one key that an operator keeps. Each volume has a password that follows from it, so a node
 /// that saves its own volumes can read no others.

@@ -1,8 +1,7 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
 

@@ -1,4 +1,4 @@
-package import NodeFiles
+package import NodeKit
 package import Platform
 
 /// Runs `muster backup` in a child process, so that its memory, a damaged page and a file server

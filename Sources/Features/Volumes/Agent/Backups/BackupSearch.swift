@@ -1,11 +1,10 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
 import Platform
 import Projections
-import Volumes
 
 /// Finds the backups of claims at the target.
 struct BackupSearch: FeatureOperation {

@@ -1,6 +1,6 @@
 import Basics
 import Membership
-package import NodeFiles
+package import NodeKit
 import Platform
 package import Projections
 

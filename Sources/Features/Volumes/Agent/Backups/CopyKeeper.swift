@@ -1,11 +1,10 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
 import Platform
 import Projections
-import Volumes
 
 /// Deletes the copies of volumes that no backup and no transfer needs any more.
 struct CopyKeeper: Keeper, FeatureOperation {

@@ -1,14 +1,11 @@
-import AgentAPI
 import Basics
-import ControllerKit
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// Reads all data of repositories at the target, on this node. For a volume that gets backups, the
 /// next one sends again what is missing.

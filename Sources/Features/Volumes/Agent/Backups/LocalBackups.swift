@@ -1,7 +1,6 @@
 import Basics
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 
 /// The backup files that a server keeps on its own disk, unless it has a schedule of its own.

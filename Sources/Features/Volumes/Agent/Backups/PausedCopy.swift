@@ -1,6 +1,6 @@
 import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// Brings the copies of a group of volumes to one moment: the bulk while their pods run, and the

@@ -1,6 +1,6 @@
 package import Basics
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The local copies from which volumes are saved. Each stays from one round to the next, so that a

@@ -1,6 +1,6 @@
-import Components
+import Kubernetes
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 import Projections
 

@@ -4,7 +4,6 @@
 import Basics
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 /// Pauses the pods that use volumes, through their cgroups. It needs no runtime and no API server.

@@ -3,8 +3,7 @@
 
 package import Basics
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 import Projections
 

@@ -1,12 +1,11 @@
 import Basics
-import EventHistory
 import FoundationEssentials
 import Glibc
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 package import Projections
+import Replay
 
 /// One repository of restic at the target: that of a volume, or that of the cluster.
 package struct ResticRepository: Sendable {

@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
+package import FeatureKit
 package import Membership
-import NodeFiles
-package import NodeKit
+import NodeKit
 import Platform
 import Projections
-import Volumes
 
 /// Tries a new target for backups.
 package struct TargetCheck: FeatureOperation {

@@ -1,7 +1,7 @@
 import Basics
 import Glibc
 import Membership
-import NodeFiles
+import NodeKit
 import Platform
 package import Projections
 

@@ -1,6 +1,6 @@
+import Basics
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 /// One step that makes a copy more like its directory. A path is a list of names below that

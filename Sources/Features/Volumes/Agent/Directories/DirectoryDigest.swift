@@ -1,9 +1,9 @@
+import Basics
 import CLinux
 import Crypto
 import FoundationEssentials
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 /// A digest of what a move keeps beside the contents: names, kinds, owners, modes, sizes and times

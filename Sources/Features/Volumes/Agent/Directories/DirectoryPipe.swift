@@ -1,6 +1,6 @@
+import Basics
 import Glibc
 import Membership
-import PlainText
 import Platform
 
 /// `muster copy-folder` at the other end of a pipe, where it reads or writes a directory.

@@ -1,6 +1,5 @@
-import NodeKit
+import FeatureKit
 import Projections
-import Volumes
 
 /// Reports that the disk of this node's volumes is dead. The leader takes that for a death.
 struct DiskKeeper: Keeper {

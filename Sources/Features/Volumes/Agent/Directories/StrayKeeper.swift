@@ -1,10 +1,9 @@
-import AgentAPI
+import Basics
+import FeatureKit
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
-import Volumes
 
 /// Names the second directories of volumes. A log that was restored or recovered may lack a move,
 /// and then the newer data is on a node where no pod looks for it. So it is after a node's rename.

@@ -1,7 +1,6 @@
 import Basics
-import NodeFiles
+import NodeKit
 import Platform
-import Volumes
 
 /// For how long the agent has seen each directory in the trash, by the monotonic clock. The date in
 /// a directory's name is not enough, since the wall clock may have been wrong then, or may be now.

@@ -1,11 +1,10 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
 import Platform
 import Projections
-import Volumes
 
 /// Deletes the volumes that have been in the trash for long enough. If the disk is short of room,
 /// it deletes the oldest ones early, or else raises an alert about the trash. On its first day in

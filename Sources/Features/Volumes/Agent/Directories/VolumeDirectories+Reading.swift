@@ -4,7 +4,7 @@
 
 import CLinux
 import Glibc
-import NodeFiles
+import NodeKit
 import Platform
 
 extension VolumeDirectories {

@@ -1,9 +1,8 @@
 package import Basics
-import Components
 import Glibc
+import Kubernetes
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
 
 /// The directories of this node's volumes. They outlast its cluster, and the package.

@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import NodeKit
-import PlainText
 import Platform
-import VolumeRules
+import Rules
 
 /// Finds out whether applications have their data after a move, a restore or an undo: the same
 /// claims are bound, and the scheduler places their pods. Only the scheduler knows all its rules.

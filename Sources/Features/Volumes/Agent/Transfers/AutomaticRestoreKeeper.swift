@@ -1,14 +1,11 @@
-import AgentAPI
 import Basics
-import KubernetesObjects
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
-import NodeOptions
-import PlainText
 import Platform
 import Projections
-import VolumeRules
+import Rules
 
 /// Begins the restores that claims ask for with muster/restore-after, once their machine is fenced.
 /// They are planned and carried out like those of `muster volume restore`.

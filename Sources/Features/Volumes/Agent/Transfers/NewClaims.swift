@@ -1,15 +1,11 @@
-import AgentAPI
 import Basics
-import ControllerKit
-import ControllerLoop
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
-import VolumeRules
+import Rules
 
 /// The claims that get their first volume from a restore. Each names that volume from the start, so
 /// no pod ever gets an empty one in its place.

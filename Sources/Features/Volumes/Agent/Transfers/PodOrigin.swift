@@ -1,5 +1,5 @@
-import KubernetesObjects
-import PlainText
+import Basics
+import Rules
 
 /// A pod, as far as it tells whether its creator chose its node. Kubernetes lists the fields that a
 /// creator has set, and the scheduler's choice is not among them.

@@ -1,5 +1,5 @@
-import KubernetesObjects
-import PlainText
+import Basics
+import Rules
 
 /// A pod, as far as it tells how long it may stand still before its kubelet restarts it.
 struct ProbedPod: APIObject {

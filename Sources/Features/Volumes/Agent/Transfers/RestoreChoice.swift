@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
-import KubernetesObjects
 import Membership
-import PlainText
+import NodeKit
 import Platform
 import Projections
-import VolumeRules
+import Rules
 
 /// Chooses the backups for a restore, and says what they mean for each claim.
 struct RestoreChoice {

@@ -1,13 +1,10 @@
-import AgentAPI
 import Basics
-import KubernetesObjects
+import FeatureKit
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// The directories on the nodes that a restore passes over, although they may have later writes.
 struct SurvivingDirectories {

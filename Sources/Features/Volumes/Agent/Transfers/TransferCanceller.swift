@@ -1,10 +1,9 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Membership
 import NodeKit
-import PlainText
 import Platform
-import VolumeRules
+import Rules
 
 /// Carries out `muster volume move --cancel`. A claim takes its whole group with it.
 struct TransferCanceller: FeatureOperation {

@@ -1,14 +1,11 @@
-import AgentAPI
 import Basics
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
-import NodeOptions
-import PlainText
 import Platform
 import Projections
-import VolumeRules
+import Rules
 
 /// Carries out `muster volume move` and `restore`. It checks, appends one event for each volume and
 /// then only watches: the leader's `TransferController` takes the steps.

@@ -1,15 +1,11 @@
-import AgentAPI
 import Basics
-import ControllerKit
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Membership
 import NodeKit
-import PlainText
 import Platform
 import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// Finds out what a move or a restore would do, from Kubernetes, the nodes and the target. It
 /// changes nothing.

@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Membership
 import NIOCore
 import NodeKit
-import NodeOptions
 import Platform
-import Volumes
 
 /// The part of the node that gets volumes in a move or a restore.
 struct VolumeReceiver: FeatureOperation {

@@ -1,19 +1,12 @@
-import AgentAPI
 import Basics
-import ControllerKit
-import ControllerLoop
-import KubernetesClient
-import KubernetesObjects
+import FeatureKit
+import Kubernetes
 import Logging
 import Membership
-import NodeFiles
 import NodeKit
-import NodeOptions
-import PlainText
 import Platform
 import Projections
-import VolumeRules
-import Volumes
+import Rules
 
 /// Finishes a `muster restore` from a target: each volume comes back from its backup once a machine
 /// with the name of its node has joined, and lacks it. That happens once, and replaces nothing.

@@ -1,11 +1,9 @@
-import AgentAPI
 import Basics
+import FeatureKit
 import Logging
 import Membership
 import NodeKit
-import NodeOptions
 import Platform
-import Volumes
 
 /// The part of the node that has a volume in a move. It answers only the node that gets it.
 struct VolumeSender: FeatureOperation {

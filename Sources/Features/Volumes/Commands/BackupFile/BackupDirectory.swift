@@ -4,7 +4,7 @@
 package import Basics
 import FoundationEssentials
 import Membership
-import NodeFiles
+import NodeKit
 
 /// The backups of one node in a directory.
 package struct BackupDirectory {

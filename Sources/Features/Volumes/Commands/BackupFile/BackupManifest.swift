@@ -1,8 +1,7 @@
 // What a backup has, and which files of a data directory belong in one.
 
-import AgentAPI
 import FoundationEssentials
-import NodeFiles
+import NodeKit
 import Platform
 
 /// The names of the parts that are no files of the data directory.

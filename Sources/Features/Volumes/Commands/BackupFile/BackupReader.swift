@@ -2,7 +2,6 @@
 
 import Basics
 import Crypto
-import DatastoreCopy
 import Membership
 import Platform
 

@@ -2,9 +2,7 @@
 
 import Basics
 import CryptoExtras
-import DatastoreCopy
 import Membership
-import PlainText
 package import Platform
 
 /// A passphrase, or a random key of 64 hex digits.

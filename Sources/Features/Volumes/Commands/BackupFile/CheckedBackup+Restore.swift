@@ -2,17 +2,13 @@
 // `ClusterSeeder` describes. The node exists once its last file is written; until then the command
 // can be repeated, and no agent starts.
 
-import AgentAPI
 package import Basics
-import Certificates
-import DatastoreCopy
 import FoundationEssentials
+import Lifecycle
 package import Membership
-import NodeChanges
-package import NodeFiles
-package import NodeOptions
-import PlainText
+package import NodeKit
 import Platform
+import Transport
 
 extension CheckedBackup {
   /// Creates the first node of the restored cluster.

@@ -1,11 +1,8 @@
 // What can be restored from a backup, and what is lost.
 
-import AgentAPI
 import Basics
-import DatastoreCopy
 import Membership
-import NodeFiles
-import PlainText
+import NodeKit
 import Platform
 
 /// A backup that was read from its first byte to its last.

@@ -1,16 +1,12 @@
 // Takes a backup on a control-plane node. Everything but the objects of Kubernetes is small and
 // hard to do without, so it is written twice: before the objects and after them.
 
-package import AgentAPI
 import Basics
-package import DatastoreCopy
-import EventHistory
 import EventLog
 import Membership
-package import NodeFiles
-import PlainText
+package import NodeKit
 import Platform
-import Reports
+import Replay
 
 /// A backup that is about to be written.
 package struct ClusterBackup {

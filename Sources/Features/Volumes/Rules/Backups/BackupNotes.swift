@@ -3,8 +3,6 @@
 // Leases out.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 

@@ -1,10 +1,7 @@
 // What is wrong with the backups.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 extension DueBackups {

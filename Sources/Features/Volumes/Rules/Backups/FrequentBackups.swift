@@ -1,6 +1,4 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 

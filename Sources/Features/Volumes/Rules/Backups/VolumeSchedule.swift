@@ -1,5 +1,4 @@
 import Basics
-import KubernetesObjects
 import Membership
 import Projections
 

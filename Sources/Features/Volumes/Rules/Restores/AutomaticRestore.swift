@@ -3,12 +3,8 @@
 // the alerts, `volume list` and `what-if` all ask here.
 
 import Basics
-import ControllerKit
-package import KubernetesObjects
 package import Membership
-import PlainText
 package import Projections
-import Replication
 
 /// The restore of one group of claims that muster carries out by itself.
 package struct AutomaticRestore: Sendable {

@@ -1,6 +1,4 @@
 package import Basics
-import ControllerKit
-package import KubernetesObjects
 package import Membership
 import Projections
 

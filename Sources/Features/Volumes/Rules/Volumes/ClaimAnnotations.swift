@@ -1,9 +1,7 @@
 // What the owner of a claim asks for with annotations.
 
 import Basics
-package import KubernetesObjects
 package import Membership
-import PlainText
 
 /// An annotation of a claim whose value is a duration.
 struct DurationAnnotation {

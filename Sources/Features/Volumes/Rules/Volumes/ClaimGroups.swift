@@ -1,5 +1,3 @@
-import KubernetesObjects
-
 extension [Pod] {
   /// Groups items by their claims. Two claims are in one group if one of these pods mounts both,
   /// like the claims for a database's files and for its log.

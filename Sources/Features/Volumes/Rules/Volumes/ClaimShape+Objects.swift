@@ -1,6 +1,5 @@
 // What a backup records of a claim, and how a restore makes the claim from that.
 
-package import KubernetesObjects
 package import Projections
 
 extension ClaimShape {

@@ -1,8 +1,6 @@
 // What claims and volumes mean to the storage class hostpath.
 
 import Basics
-import ControllerKit
-package import KubernetesObjects
 package import Membership
 import Projections
 

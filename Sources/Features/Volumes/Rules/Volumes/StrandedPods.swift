@@ -1,8 +1,5 @@
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Names the pods that cannot run where their volumes are, but could run elsewhere.

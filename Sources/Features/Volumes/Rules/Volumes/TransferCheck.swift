@@ -1,7 +1,5 @@
-import ControllerKit
-package import KubernetesObjects
+import Basics
 package import Membership
-import PlainText
 
 /// Says before a move or a restore whether the pods of its volumes could run afterwards.
 package struct TransferCheck: Sendable {

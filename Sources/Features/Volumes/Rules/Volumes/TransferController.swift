@@ -16,10 +16,7 @@
 // meanwhile.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
-import PlainText
 import Projections
 
 /// Carries out the moves and restores of volumes that the log has.

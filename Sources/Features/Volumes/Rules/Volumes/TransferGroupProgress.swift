@@ -1,4 +1,3 @@
-import ControllerKit
 import Membership
 import Projections
 

@@ -1,5 +1,3 @@
-package import KubernetesObjects
-
 /// How far applications are with volumes that were moved, restored or brought back.
 package enum VolumeArrival: Equatable, Sendable {
   /// The claims are bound to these volumes, and their pods have nodes.

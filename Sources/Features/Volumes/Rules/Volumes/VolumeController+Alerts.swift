@@ -1,9 +1,7 @@
 // What is wrong with the volumes.
 
-import ControllerKit
-import KubernetesObjects
+import Basics
 import Membership
-import PlainText
 import Projections
 
 extension VolumeController {

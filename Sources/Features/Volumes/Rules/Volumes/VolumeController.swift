@@ -8,8 +8,6 @@
 // a label of its own, and that label can move.
 
 import Basics
-import ControllerKit
-import KubernetesObjects
 import Membership
 import Projections
 

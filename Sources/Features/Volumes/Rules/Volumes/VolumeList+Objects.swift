@@ -1,8 +1,6 @@
 // Accounts for every bound claim.
 
 package import Basics
-import ControllerKit
-package import KubernetesObjects
 package import Membership
 package import Projections
 

@@ -1,10 +1,10 @@
 import Basics
+import FeatureKit
 import Membership
-import NodeFiles
 import NodeKit
 import Platform
 
-@testable import Components
+@testable import Kubernetes
 
 /// The components of n1, as a test sets them.
 final class FakeComponents: ComponentAccess {

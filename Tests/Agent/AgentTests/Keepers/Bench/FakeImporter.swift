@@ -1,5 +1,5 @@
 import Basics
-import Components
+import Kubernetes
 import Membership
 import Platform
 

@@ -1,9 +1,9 @@
 import Basics
 import Fakes
+import FeatureKit
 import Membership
-import NodeKit
-import Notifications
 import Platform
+import Rules
 
 /// The incidents of a `FakeNode`, and the ways to its owner.
 struct FakeOwner {

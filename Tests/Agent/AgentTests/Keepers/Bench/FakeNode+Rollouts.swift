@@ -1,11 +1,11 @@
-import AgentAPI
 import Basics
 import Fakes
+import NodeKit
 import Platform
 import Projections
 
+@testable import Agent
 @testable import Membership
-@testable import NodeServices
 
 // A rollout on n1 alone. It reports a failed step in the log, and then waits for its operator.
 

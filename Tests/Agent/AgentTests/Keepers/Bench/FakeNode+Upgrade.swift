@@ -2,9 +2,9 @@ import Basics
 import Fakes
 import Platform
 
-@testable import Distribution
+@testable import Agent
+@testable import Kubernetes
 @testable import Membership
-@testable import NodeServices
 
 // A cluster of an earlier release, whose only node has just been upgraded.
 

@@ -1,16 +1,14 @@
-import AgentAPI
 import Basics
 import Datastore
-import Distribution
 import Fakes
+import FeatureKit
 import Foundation
-import NodeFiles
 import NodeKit
 import Platform
 import SoftwareFeature
 import Testing
 
-@testable import Components
+@testable import Kubernetes
 @testable import Membership
 
 // Gives the keepers of each feature something to do, and something that they must leave alone.

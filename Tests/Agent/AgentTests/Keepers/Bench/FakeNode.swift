@@ -1,21 +1,18 @@
-import AgentAPI
 import Basics
 import Datastore
 import FakeKubernetes
 import Fakes
-import KubernetesClient
+import FeatureKit
 import Logging
 import NIOCore
 import NetworkFeature
-import NetworkPolicies
-import NodeFiles
 import NodeKit
-import NodeOptions
 import Platform
 import PodNetwork
-import StorageFeature
+import Rules
+import VolumesFeature
 
-@testable import Components
+@testable import Kubernetes
 @testable import Membership
 
 /// The node n1 on a `FakeMachine`, with its cluster. It answers as a worker and as a server.

@@ -1,11 +1,11 @@
+import Basics
 import Fakes
 import Foundation
 import Membership
-import PlainText
 import Platform
 import Testing
 
-@testable import Volumes
+@testable import VolumesFeature
 
 /// One run of a program on a `FakeMachine`. A program that is missing here fails its test.
 struct FakePrograms {

@@ -1,9 +1,9 @@
 import Fakes
-import KubernetesClient
-import KubernetesObjects
+import Kubernetes
 import Platform
+import Rules
 
-@testable import NodeServices
+@testable import Agent
 
 /// The watch of the Node n1. Each reading is a call on a `FakeMachine`, and asks for another one.
 final class FakeWatch: WatchedObjects {

@@ -1,7 +1,7 @@
 import Basics
 import Fakes
+import FeatureKit
 import Membership
-import NodeKit
 import Platform
 import Projections
 

@@ -1,1 +1,0 @@
-../../../../Sources/Operations/Backup/BackupFormat.swift

@@ -1,1 +1,0 @@
-../../../../Sources/Operations/Backup/BackupIndex.swift

@@ -1,1 +1,0 @@
-../../../../Sources/Operations/DatastoreCopy/ExportFormat.swift

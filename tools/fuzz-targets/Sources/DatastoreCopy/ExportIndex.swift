@@ -1,1 +1,0 @@
-../../../../Sources/Operations/DatastoreCopy/ExportIndex.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Node/API/Digest+Secret.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Base/Platform/Zlib.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Features/Undo/Agent/Archive/ObjectChange.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Features/Volumes/Commands/BackupFile/BackupIndex.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Commands/Datastore/Copying/ExportFormat.swift

@@ -1,1 +1,0 @@
-../../../../Tests/Core/MembershipTests/RolePolicyOracleTests.swift
