@@ -46,7 +46,7 @@ struct RecoveryGuideTests {
       $0.peers = ["n2"]
     },
     Row("datastore is damaged", lost: "damaged objects", start) { $0.objects = .damaged },
-    Row("folder is missing", lost: "after the backup", move) { $0.objects = .missing },
+    Row("directory is missing", lost: "after the backup", move) { $0.objects = .missing },
     Row("does not answer", "muster doctor") { $0.agent = .silent },
     Row("was interrupted", start) { $0.log = .changing },
     Row("no node in", lost: "after the backup", "muster restore FILE") { $0.nodeState = .none },

@@ -79,7 +79,8 @@ struct KeeperLawTests {
     }
     let root = "/" + #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
     let found = try await LocalMachine.run(
-      ["grep", "-rhoP", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources"], .longTimeout)
+      ["grep", "-rhoP", "--include=*.swift", #"\w+(?=: (\w+, )*Keeper\b)"#, root + "/Sources"],
+      .longTimeout)
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
     // No node is a worker and a control-plane node at once.
     let sharing = owners.values.filter { $0.count > 1 }
