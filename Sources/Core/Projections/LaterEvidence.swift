@@ -18,6 +18,8 @@ package struct LaterEvidence: Sendable {
     package var isOutage: Bool
     /// The time of the last event before its end.
     fileprivate var lastEvent: Timestamp
+    /// The earliest time that the election leaves in doubt, before any note narrows it.
+    fileprivate var unnarrowedFrom: Timestamp
     /// Whether a note follows its end.
     fileprivate var hasNote = false
     /// Whether it is the leader's note about the whole cluster, which no other note narrows.
@@ -29,6 +31,14 @@ package struct LaterEvidence: Sendable {
       self.index = index
       self.isOutage = isOutage
       lastEvent = from
+      unnarrowedFrom = from
+    }
+
+    /// The moments before an outage in which a leader may have seen trouble, and was gone before it
+    /// could record that; nil if the next leader vouches for them.
+    fileprivate var prelude: Gap? {
+      guard isOutage, from - unnarrowedFrom >= shortestGap else { return nil }
+      return Gap(from: max(unnarrowedFrom, from - blindTime), to: from, index: index)
     }
   }
 
@@ -116,13 +126,18 @@ package struct LaterEvidence: Sendable {
     gaps.suffix(fromFirst: { $0.index ?? .max >= index }).prefix(Self.reach)
   }
 
+  private func gapsWithPreludes(from index: UInt64) -> [Gap] {
+    let gaps = gaps(from: index)
+    return gaps + gaps.compactMap(\.prelude)
+  }
+
   /// Returns the gap that an event ends.
   package func gap(endedBy index: UInt64) -> Gap? { gaps(from: index).first { $0.index == index } }
 
   /// Returns the gap that contains a moment. The election that ends a noted gap belongs to it, so
   /// that a search by index finds the outage.
   func gap(after state: Cluster, at moment: Timestamp) -> Gap? {
-    gaps(from: state.lastIndex).first { gap in
+    gapsWithPreludes(from: state.lastIndex).first { gap in
       gap.index == state.lastIndex
         ? gap.hasNote && moment == gap.to : gap.from < moment && moment <= gap.to
     }
@@ -144,7 +159,7 @@ package struct LaterEvidence: Sendable {
   /// Returns the times between a state and the next event at which the past may change, in order.
   package func changes(after state: Cluster, before end: Timestamp) -> [Timestamp] {
     let times =
-      gaps(from: state.lastIndex + 1).map { $0.from + .milliseconds(1) }
+      gapsWithPreludes(from: state.lastIndex + 1).map { $0.from + .milliseconds(1) }
       + troubles(after: state, upTo: end).map(\.trouble.since)
     return Set(times).filter { state.lastTime < $0 && $0 < end }.sorted()
   }

@@ -35,6 +35,14 @@ extension World {
     node.storedContact?.hasRebooted = true
   }
 
+  /// Stops a node in order and switches its machine off. A leader does not hand over.
+  func shutDown(_ node: SimulatedNode) {
+    guard let replica = node.running?.replica else { return }
+    kill(node)
+    node.storedContact = replica.contactAtStop
+    node.storedContact?.hasRebooted = true
+  }
+
   /// Loses a machine for good; the cluster may settle without it.
   package func lose(_ node: SimulatedNode) {
     workload.lostNodes.append(node.id)

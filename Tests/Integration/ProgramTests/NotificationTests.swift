@@ -51,7 +51,9 @@ extension Program {
         #expect(receiver.messages.isEmpty)
         try await node.succeed("set", "notify.to=\(file)", "notify.ping=\(receiver.url)")
         #expect(receiver.messages.map(\.state) == ["test"])
-        try await eventually("a ping after the test") { receiver.lines("GET", 200).count > 1 }
+        try await eventually("a ping after the test", within: .seconds(70)) {
+          receiver.lines("GET", 200).count > 1
+        }
 
         // A later server gets the files, or it could not back the cluster up.
         let second = try await sandbox.startNode("n2")

@@ -68,6 +68,32 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: plan).world.violation == nil)
   }
 
+  @Test("The reboot of the only voter does not excuse the other server's failed disk")
+  func diskBesideOnlyVoter() {
+    let faults = [
+      LongFault(.reboot, at: 0, during: 27..<180), LongFault(.failingDisk, at: 1, during: 20..<180),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
+  }
+
+  @Test("A new leader does not ping before it knows of slow and full disks")
+  func newLeader() {
+    let faults = [
+      LongFault(.powerCut, during: 26..<190), LongFault(.slowDisk, at: 1, during: 16..<242),
+      LongFault(.fullDisk, at: 0, during: 46..<276),
+    ]
+    #expect(OwnerTrial(seed: 1578, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
+  @Test("A leader that lasts for seconds between two outages does not vouch for that time")
+  func briefLeader() {
+    let faults = [
+      LongFault(.powerCut, during: 12..<172), LongFault(.cut, at: 1, during: 32..<284),
+      LongFault(.powerCut, at: 0, during: 180..<290),
+    ]
+    #expect(OwnerTrial(seed: 8_610_578, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
   @Test("A server that is back from its reboot in time gives no message")
   func reboot() {
     let plan = FaultPlan(servers: 3, [LongFault(.reboot, at: 0, during: 20..<80)])

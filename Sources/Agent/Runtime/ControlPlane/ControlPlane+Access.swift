@@ -19,6 +19,8 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
 
   package func takesWrites() async -> Bool { await availability()?.verdict.takesWrites == true }
 
+  package func unfitness() async -> String? { await driver.withReplica(\.unfitness) }
+
   package func makeIncidentFeed() -> any IncidentFeed { LogIncidentFeed(node: self) }
 
   package func actor(ofEvent index: UInt64) throws -> String {

@@ -14,6 +14,8 @@ package protocol ControlPlaneAccess: ClusterLog, AnyObject {
   func hasQuorum() async -> Bool
   /// Returns whether both Raft groups take writes, as far as this node observes them now.
   func takesWrites() async -> Bool
+  /// Returns what is wrong with this node's disk or datastore; nil if nothing is.
+  func unfitness() async -> String?
   /// Returns a new reader of the incidents in this node's log.
   func makeIncidentFeed() -> any IncidentFeed
   /// Returns who caused an applied event.

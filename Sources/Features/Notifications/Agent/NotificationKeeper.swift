@@ -120,7 +120,7 @@ struct NotificationKeeper: Keeper {
     let peers = await survey.peers(in: cluster, about: channel.kind)
     return ServerConcerns(
       on: own, in: cluster, withoutQuorumSince: since, peers: peers, stopped: agent.stoppedNodes,
-      at: wall)
+      unfitness: await log.unfitness(), at: wall)
   }
 
   private mutating func send(_ due: OwnerMessage.News, in cluster: Cluster) async {

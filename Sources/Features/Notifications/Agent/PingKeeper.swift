@@ -14,7 +14,7 @@ struct PingKeeper: Keeper {
   let spacing = Duration.seconds(1)
   let agent: any NodeAccess
   let log: any ControlPlaneAccess
-  var nextPing = Instant.zero
+  var schedule: Ping
   var backoff = DeliveryBackoff()
 
   var signals: [VersionSignal] { [log.applied] }
@@ -32,15 +32,16 @@ struct PingKeeper: Keeper {
       return pass.skip()
     }
     pass.again(after: ServerConcerns.interval)
+    let now = pass.clock.now
     guard await log.isLeading() else {
+      schedule = Ping(at: now)
       backoff = DeliveryBackoff()
       return pass.skip()
     }
-    let now = pass.clock.now
-    if now >= nextPing, backoff.allowsAttempt(at: now), await isWorking(cluster) {
+    if now >= schedule.next, backoff.allowsAttempt(at: now), await isWorking(cluster) {
       await ping(try await Receiver(digest, on: agent), at: now)
     }
-    if nextPing > now { pass.again(after: nextPing - now) }
+    if schedule.next > now { pass.again(after: schedule.next - now) }
     if let reason = backoff.reason {
       pass.suspect(alert(about: reason, on: pass.node), gracePeriod: Self.gracePeriod)
     }
@@ -54,7 +55,7 @@ struct PingKeeper: Keeper {
     do {
       try await receiver.send(ReceiverRequest(ping: receiver.url))
       backoff = DeliveryBackoff()
-      nextPing = now + Ping.interval
+      schedule.noteCall(at: now)
     } catch {
       backoff.note(error, at: agent.clock.now)
     }

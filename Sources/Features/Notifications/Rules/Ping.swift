@@ -3,12 +3,22 @@ package import Membership
 package import Projections
 
 /// When a leader whose cluster takes writes calls `notify.ping`.
-package enum Ping {
+package struct Ping: Sendable {
   /// The time between two calls.
-  package static let interval: Duration = .seconds(60)
+  private static let interval = Duration.seconds(60)
   /// The conditions that fail while pings or messages do not get through.
   package static let condition: ConditionID = "notify-ping"
   package static let messageCondition: ConditionID = "notify"
+
+  /// The earliest time of the next call.
+  package private(set) var next: Instant
+
+  /// Begins the wait of a server that starts, or does not lead. A new leader vouches for nothing
+  /// until it can have learned which disks are slow or full.
+  package init(at now: Instant) { next = now + MessageQueue.delay }
+
+  /// Notes a call that has arrived.
+  package mutating func noteCall(at now: Instant) { next = now + Self.interval }
 
   /// A lesser trouble stops the pings only if no message can tell of it. Pings that have stopped
   /// say nothing about a later outage.

@@ -31,12 +31,18 @@ package struct ServerConcerns: Sendable {
   /// - Parameters:
   ///   - peers: the other servers that answer.
   ///   - stopped: the names of the nodes that have announced a stop.
+  ///   - unfitness: what is wrong with its own disk or datastore. No leader can record that, and no
+  ///     work on another node excuses it.
   package init(
     on own: NodeID, in cluster: Cluster, withoutQuorumSince since: Timestamp,
-    peers: [NodeID: PeerState], stopped: [String], at now: Timestamp
+    peers: [NodeID: PeerState], stopped: [String], unfitness: String?, at now: Timestamp
   ) {
     var lack = Concern.noQuorum(
       on: own, in: cluster, answering: Set(peers.keys), stopped: stopped, since: since, at: now)
+    if let unfitness {
+      lack.trouble.cause += ". On \(cluster.name(of: own)), \(unfitness)"
+      lack.isExcused = false
+    }
     if peers.values.contains(where: { $0 != .waits }) { lack.isExcused = true }
     concerns = [lack] + Concern.all(in: cluster, at: now)
     rank = peers.keys.count { $0 < own }

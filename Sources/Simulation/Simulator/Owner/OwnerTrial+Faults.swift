@@ -24,8 +24,10 @@ extension OwnerTrial {
       if has(.cut, node) { world.isolate(node) }
       setClock(of: node)
       setDisk(of: node)
-      if has(.powerCut, node) || has(.maintenance, node) || has(.reboot, node) {
+      if has(.powerCut, node) {
         world.cutPower(of: node)
+      } else if has(.maintenance, node) || has(.reboot, node) {
+        world.shutDown(node)
       } else if !isPaused(node) {
         world.restart(node)
       }

@@ -28,7 +28,7 @@ final class SimulatedAgent {
   /// The state after the events that `incidents` has taken.
   private var tracked: Cluster
 
-  private var nextPing = Instant.zero
+  private var pings: Ping
   private var failures = HealthFailures()
 
   /// - Parameter start: The state in which the receivers were set.
@@ -40,6 +40,7 @@ final class SimulatedAgent {
     adopted = start.lastIndex
     incidents = IncidentTracker(after: start)
     tracked = start
+    pings = Ping(at: node.clock.clock(at: trial.world.now).monotonic)
   }
 
   private var world: World { trial.world }
@@ -102,8 +103,8 @@ final class SimulatedAgent {
         peer.hasQuorum ? .hasQuorum : peer.queue.hasToldOfQuorum ? .hasSent : .waits
     }
     return ServerConcerns(
-      on: node.id, in: cluster, withoutQuorumSince: since, peers: peers, stopped: [], at: clock.wall
-    )
+      on: node.id, in: cluster, withoutQuorumSince: since, peers: peers, stopped: [],
+      unfitness: node.running?.replica.unfitness, at: clock.wall)
   }
 
   private func readIncidents(of cluster: Cluster) -> [IncidentNews] {
@@ -139,10 +140,11 @@ final class SimulatedAgent {
   }
 
   private func ping() {
-    guard node.isLeader, clock.monotonic >= nextPing,
+    guard node.isLeader else { return pings = Ping(at: clock.monotonic) }
+    guard clock.monotonic >= pings.next,
       trial.bug == .pingsWithoutWrites ? hasQuorum : isWorking, trial.ping(from: node)
     else { return }
-    nextPing = clock.monotonic + Ping.interval
+    pings.noteCall(at: clock.monotonic)
   }
 
   // MARK: Health

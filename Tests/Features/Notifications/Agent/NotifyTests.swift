@@ -144,7 +144,7 @@ struct NotifyTests {
     try await FakeNode.with { node in
       for key in ["notify.to", "notify.ping"] { node.set(key, url: Self.url) }
       node.setIncident(hasEnded: false, condition: condition)
-      await bench(node).pass(.seconds(20))
+      await bench(node).pass(.seconds(50))
       #expect(attempts(node) == (condition == "worker" ? 1 : 0))
     }
   }
@@ -154,6 +154,8 @@ struct NotifyTests {
     try await FakeNode.with { node in
       node.set("notify.ping", url: Self.url)
       let bench = bench(node)
+      await bench.pass(.seconds(25))
+      #expect(attempts(node) == 0, "a new leader does not know its servers' disks yet")
       await bench.pass(.seconds(170))
       #expect(attempts(node) == 3)
       node.setIncident(hasEnded: false)

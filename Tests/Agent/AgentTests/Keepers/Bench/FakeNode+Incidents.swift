@@ -31,6 +31,7 @@ extension FakeNode {
   var hooksStart: UInt64? { owner.value.hooksStart }
   func hasQuorum() -> Bool { owner.value.hasQuorum }
   func takesWrites() -> Bool { owner.value.hasQuorum }
+  func unfitness() -> String? { nil }
   func makeIncidentFeed() -> any IncidentFeed { Feed(node: self) }
   func runIncidentHook(_ message: OwnerMessage) throws {
     try machine.work("hook \(message.news.state)")
