@@ -45,7 +45,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   var tokenFile: String?
   @Flag(help: "Keep applications off all control-plane nodes, also off later ones.")
   var dedicatedServers = false
-  @Flag(help: "Only get the programs, and print their directory.")
+  @Flag(help: "Only get the programs, with restic, lego and Helm, and print their directory.")
   var fetchOnly = false
 
   func validate() throws {
@@ -68,7 +68,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
     let beginsEarly = directory.isFresh && directory.hasService && geteuid() == 0
     try directory.prepare()
     if fetchOnly {
-      return Terminal.out(store.path(of: try await source.fetch(version, into: store)) + "\n")
+      return Terminal.out(try await source.fetchWithTools(version, into: store) + "\n")
     }
     let options = try optionsWithoutPrograms()
     let current = try store.current

@@ -1,5 +1,5 @@
 import Glibc
-import Membership
+package import Membership
 import NodeKit
 import Platform
 package import Projections
@@ -73,6 +73,13 @@ extension ProgramStore {
   /// Returns where a tool is, once it has been fetched.
   package func path(of tool: Tool) -> String {
     "\(directory.programs)/\(tool.pin == .helm ? "helm-\(tool.version)" : tool.name)"
+  }
+
+  /// Puts a fetched tool into the directory of a set, where `--from` that directory finds it.
+  package func add(toolAt path: String, as pin: Pin, to set: ProgramSet) throws {
+    let copy = "\(self.path(of: set))/\(pin.rawValue)"
+    try directory.remove(copy)
+    guard link(path, copy) == 0 else { throw Failure.system("store", copy) }
   }
 
   /// Returns a part of a tool for another node.

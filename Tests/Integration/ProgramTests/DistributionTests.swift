@@ -52,13 +52,17 @@ extension Program {
           try FileManager.default.removeItem(atPath: node.data)
           let result = try await fetch(mode, "--version", "1.35/stable")
           try #require(result.code == 0, "\(result)")
+          #expect(result.err.contains("the directory gets no lego"), "\(result)")
           directories.insert(String(result.out.dropLast()))
         }
         let directory = try #require(directories.first)
         #expect(directories.count == 1 && directory.contains("/programs/1.35.2-"))
         let files = try FileManager.default.subpathsOfDirectory(atPath: node.data + "/programs")
+        for tool in ["helm", "restic"] {
+          #expect(FileManager.default.isExecutableFile(atPath: "\(directory)/\(tool)"))
+        }
         #expect(
-          files.count == 1 + 15 + 2 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
+          files.count == 1 + 15 + 2 + 2 * 2 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
         let newest = try await fetch("good", "--with", "runc=1.5.0")
         #expect(newest.out.contains("/programs/1.36.2-"), "\(newest)")
         let request = try String(

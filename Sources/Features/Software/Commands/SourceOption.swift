@@ -41,4 +41,19 @@ struct SourceOption: ParsableArguments {
     }
     return set
   }
+
+  /// Fetches all that a cluster without internet needs into one directory, and returns its path.
+  func fetchWithTools(_ version: String?, into store: ProgramStore) async throws -> String {
+    let set = try await fetch(version, into: store)
+    for pin in Tool.pins {
+      do {
+        let path = try await FetchDisplay.tool(pin, from: from, into: store)
+        try store.add(toolAt: path, as: pin, to: set)
+      } catch let failure as Failure where from != nil {
+        // An operator's mirror need not have what its cluster does not use.
+        Terminal.note("warning: the directory gets no \(pin.rawValue): \(failure)")
+      }
+    }
+    return store.path(of: set)
+  }
 }
