@@ -24,42 +24,41 @@ struct Muster: AsyncParsableCommand {
     // The parser appends "SUBCOMMANDS" to the name of each group.
     groupedSubcommands: [
       CommandGroup(
-        name: "Everyday",
+        name: "Cluster",
         subcommands: [
-          Init.self, AddNode.self, Join.self, Status.self, Kubectl.self, Config.self,
-          SetCommand.self, UpgradeCommand.self, BackupCommand.self, DoctorCommand.self,
+          Init.self, AddNode.self, Join.self, Leave.self, RemoveNode.self, Status.self,
+          HealthCommand.self, Nodes.self, RoleCommand.self, Maintenance.self, WhatIfCommand.self,
+          TokenCommand.self, UserCommand.self, DatastoreCommand.self,
         ]),
       CommandGroup(
         name: "Application",
         subcommands: [
-          HistoryCommand.self, UndoCommand.self, Images.self, VolumeCommand.self, Helm.self,
-          Ctr.self,
+          Kubectl.self, Config.self, Helm.self, HistoryCommand.self, UndoCommand.self, Images.self,
+          VolumeCommand.self, Ctr.self,
         ]),
       CommandGroup(
         name: "Node",
         subcommands: [
-          StartCommand.self, StopCommand.self, Leave.self, Reset.self, KubernetesCommand.self,
-          AgentCommand.self, AgentOptionsCommand.self,
-        ]),
-      CommandGroup(
-        name: "Cluster",
-        subcommands: [
-          HealthCommand.self, Nodes.self, RemoveNode.self, RoleCommand.self, Maintenance.self,
-          WhatIfCommand.self, TokenCommand.self, UserCommand.self, DatastoreCommand.self,
+          DoctorCommand.self, StartCommand.self, StopCommand.self, Reset.self,
+          KubernetesCommand.self, AgentCommand.self, AgentOptionsCommand.self,
         ]),
       CommandGroup(
         name: "Configuration",
         subcommands: [
-          GetCommand.self, UnsetCommand.self, Enable.self, Disable.self, PolicyCommand.self,
+          GetCommand.self, SetCommand.self, UnsetCommand.self, Enable.self, Disable.self,
+          PolicyCommand.self,
         ]),
       CommandGroup(
         name: "Rollout",
-        subcommands: [RestartCommand.self, RebootCommand.self, RolloutCommand.self]),
+        subcommands: [
+          UpgradeCommand.self, RestartCommand.self, RebootCommand.self, RolloutCommand.self,
+        ]),
       CommandGroup(
         name: "Recovery",
         subcommands: [
-          RecoverCommand.self, RestoreCommand.self, Rejoin.self, RepairCommand.self, Fence.self,
-          Bundle.self, ExamineLog.self, DigestDirectory.self, CopyDirectory.self,
+          BackupCommand.self, RestoreCommand.self, RecoverCommand.self, Rejoin.self,
+          RepairCommand.self, Fence.self, Bundle.self, ExamineLog.self, DigestDirectory.self,
+          CopyDirectory.self,
         ]),
       CommandGroup(
         name: "Event log",
@@ -87,12 +86,13 @@ struct Muster: AsyncParsableCommand {
       leave         Take this node out of its cluster.
       remove-node   Remove a node that left, or that is gone.
       status        Show the nodes, what is wrong, and what to type next.
+      health        Exit with 0 only if everything works.
 
       kubectl       Run kubectl; muster config prints a kubeconfig.
       enable        Turn on add-ons, like the ingress.
       set           Change settings of the whole cluster.
       upgrade       Take every node to another release of Kubernetes.
-      backup        Save the cluster and its volumes.
+      backup        Save the cluster and its volumes; muster restore reads that.
       undo          Bring back what was deleted or changed.
       incidents     Show what went wrong, and why.
       doctor        Find the cause of a problem on this machine.
@@ -162,8 +162,10 @@ struct Muster: AsyncParsableCommand {
 /// `muster` with a single command.
 private struct SingleCommandRoot<Command: ParsableCommand>: AsyncParsableCommand {
   static var configuration: CommandConfiguration {
-    CommandConfiguration(
-      commandName: "muster", version: Version.program, subcommands: [Command.self])
+    // `init` has a `--version` of its own.
+    let version = Command.self == Init.self ? "" : Version.program
+    return CommandConfiguration(
+      commandName: "muster", version: version, subcommands: [Command.self])
   }
 }
 

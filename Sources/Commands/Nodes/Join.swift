@@ -10,18 +10,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     commandName: "join",
     abstract: "Join this node to the cluster that printed the connection string.",
     discussion: """
-      Take the string from muster add-node on a node of that cluster. A new machine starts its \
-      agent, and fetches the cluster's programs. The log of this node's own single-node cluster is \
-      archived. If a join is interrupted after the cluster admitted this node, the agent finishes \
-      it; the same command attaches to it. After a join, that command changes nothing, also with a \
-      new string of the same cluster.
-
-      The string may be pasted with quotes, line breaks or https://, or as the whole line.
-
-      Before the token is spent, a server and all servers that are in contact must reach one \
-      another both ways, and a worker must reach one of them (else exit code 5). A check without \
-      an answer is repeated for --wait and --timeout together (then exit code 7). The new member \
-      waits up to 10 s for the votes to move, and then for the network checks.
+      Take the string from muster add-node on a node of that cluster. It may be pasted with \
+      quotes, line breaks or https://, or as the whole line.
 
       Examples:
 
@@ -29,6 +19,16 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
         muster join 10.0.0.1:25000/TOKEN/CHECK --worker
         muster join 10.0.0.1:25000/TOKEN/CHECK --replace n3
         muster join 10.0.0.1 --token-file /root/token --wait 15m --label disk=ssd
+
+      A new machine starts its agent, and fetches the cluster's programs. The log of this node's \
+      own single-node cluster is archived. If a join is interrupted after the cluster admitted \
+      this node, the agent finishes it; the same command attaches to it. After a join, that \
+      command changes nothing, also with a new string of the same cluster.
+
+      Before the token is spent, a server and all servers that are in contact must reach one \
+      another both ways, and a worker must reach one of them (else exit code 5). A check without \
+      an answer is repeated for --wait and --timeout together (then exit code 7). The new member \
+      waits up to 10 s for the votes to move, and then for the network checks.
       """)
 
   static let definitions = OptionDefinition.all.filter {

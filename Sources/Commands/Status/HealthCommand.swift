@@ -10,12 +10,12 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
     commandName: "health",
     abstract: "Check that the cluster is healthy, one condition after another.",
     discussion: """
-      Checks, in this order, that the agent answers, the datastore works on all nodes, a leader is \
-      known, all voters are in contact, every control-plane node is up to date, all have one \
-      history, no member runs twice and no other cluster continues this one's history, roles are \
-      at their target, clocks agree, there is disk space, no node is suspected, and workers have \
-      the current endpoints. Exits 0 if all of this holds, else 1; with --wait it waits for each, \
-      and exits 7 after --timeout.
+      Checks the servers first: they answer, take writes, are up to date, and agree on the history \
+      and the time, and their disks have room. Then the workers, and Kubernetes with its pods, \
+      DNS and backups. It prints a line for each check.
+
+      Exits with 0 if all hold, else with 1. With --wait it waits for each, and exits with 7 after \
+      --timeout.
 
       Examples:
 

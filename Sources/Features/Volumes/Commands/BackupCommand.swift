@@ -28,6 +28,7 @@ struct BackupCommand: AsyncParsableCommand {
 
       Examples:
 
+        muster set backup.to=/mnt/nas/muster
         muster backup
         muster backup --check
         muster backup cluster.backup
