@@ -49,6 +49,13 @@ extension Replica {
     let lastEvent = isLogAhead || isRecovering && contact != nil ? .epoch : cluster.lastTime
     guard lastEvent != .epoch || contact != nil else { return }
     let lastSign = max(lastEvent, elected.lastContact ?? .epoch, contact?.time ?? .epoch)
+    let (condition, words) = Self.absence(after: contact)
+    let name = cluster.name(of: options.node)
+    if isLogAhead, condition == Trouble.crashed, contact?.time ?? end > end + Trouble.delay {
+      // Nobody knows for how long it was off.
+      let cause = "\(name) \(words), and its clock was then behind"
+      return note(.setBack, cause, from: time, to: time)
+    }
     // If it started much later, the leader has recorded that it was away.
     guard end - lastSign >= Trouble.delay, troubleRecorder.start <= end + Trouble.delay else {
       return
@@ -60,8 +67,6 @@ extension Replica {
     {
       return noteJump(from: lastSign, to: end)
     }
-    let (condition, words) = Self.absence(after: contact)
-    let name = cluster.name(of: options.node)
     let trouble = Trouble(
       Trouble.Key(condition, of: name), node: options.node, cause: "\(name) \(words)",
       since: condition == Trouble.crashed ? lastSign : contact?.time ?? lastSign)
@@ -150,6 +155,8 @@ extension Replica {
   }
 
   private mutating func noteJump(from start: Timestamp, to end: Timestamp) {
+    // A second jump must not replace one that the log does not have yet.
+    let start = min(start, troubleRecorder.notes[.jump].map { $0.end - $0.skipped } ?? start)
     // Without a battery, a machine boots with its old time, and shows that time once more.
     let boot = troubleRecorder.restart.flatMap { start - $0 < Trouble.absenceLimit ? $0 : nil }
     let cause = "the clock jumped ahead: the servers slept or were off, or their time was wrong"

@@ -173,6 +173,13 @@ extension Replica {
           fix: refusal?.fix ?? "muster status", since: now.wall))
     }
     let silent = nodes.filter { $0.fitness == nil || $0.fitness == .silent }.compactMap(\.node)
+    // A server that has answered this leader was not silent since before the election.
+    for trouble in nodes where trouble.fitness == .silent && state.troubles[trouble.key] == nil {
+      guard let id = trouble.node, raft.progress(of: id.rawValue)?.lastContact != nil else {
+        continue
+      }
+      ledger.postpone(trouble.key, to: now.wall - now.monotonic.elapsed(since: leaderSince))
+    }
     let events = ledger.update(failing, silent: Set(silent), in: state, at: now)
     troubleRecorder.leading = (raft.term, ledger)
     guard !diskFull, raft.transferTarget == nil, requests.queue.count < options.maxBatchSize else {

@@ -53,6 +53,12 @@ struct TroubleLedger: Sendable {
     return entries.keys.sorted().compactMap { event(for: $0, in: state, at: now) }
   }
 
+  /// Takes back that a trouble began before some time.
+  mutating func postpone(_ key: Trouble.Key, to start: Timestamp) {
+    guard let since = entries[key]?.trouble.since else { return }
+    entries[key]?.trouble.since = max(since, start)
+  }
+
   private mutating func noteFailure(_ trouble: Trouble, for step: Duration) {
     guard var entry = entries[trouble.key] else {
       entries[trouble.key] = Entry(trouble: trouble)

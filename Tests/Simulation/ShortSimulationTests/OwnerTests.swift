@@ -61,6 +61,14 @@ struct OwnerTests {
       FaultPlan(
         servers: 1,
         [LongFault(.sleep, during: 90..<250), LongFault(.wrongClock(4700), during: 10..<200)]),
+      // The clock is corrected while the machine is off.
+      FaultPlan(
+        servers: 1,
+        [LongFault(.powerCut, during: 100..<240), LongFault(.wrongClock(2619), during: 8..<160)]),
+      // The sleep begins before the log has the jump.
+      FaultPlan(
+        servers: 1,
+        [LongFault(.sleep, during: 23..<185), LongFault(.wrongClock(7348), during: 20..<245)]),
       FaultPlan(
         servers: 1, [LongFault(.sleep, during: 20..<160), LongFault(.fullDisk, during: 100..<230)]),
     ])
@@ -83,6 +91,15 @@ struct OwnerTests {
       LongFault(.fullDisk, at: 0, during: 46..<276),
     ]
     #expect(OwnerTrial(seed: 1578, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
+  @Test("Nor does one that has just woken", arguments: [LongFault.Kind.pause, .sleep])
+  func wokenLeader(kind: LongFault.Kind) {
+    let faults = [
+      LongFault(kind, during: 92..<226), LongFault(.failingDisk, at: 1, during: 125..<260),
+      LongFault(.hangingDisk, at: 2, during: 146..<260),
+    ]
+    #expect(OwnerTrial(seed: 30657, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
   }
 
   @Test("A leader that lasts for seconds between two outages does not vouch for that time")

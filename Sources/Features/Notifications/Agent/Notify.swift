@@ -1,6 +1,5 @@
 package import FeatureKit
 import NodeKit
-import Rules
 
 /// The messages to the cluster's owner, and the pings to a service that watches the site.
 package struct Notify: AgentFeature {
@@ -17,7 +16,7 @@ package struct Notify: AgentFeature {
     return [
       NotificationKeeper(URLChannel(agent: agent), on: agent, log: log, survey: survey),
       NotificationKeeper(HookChannel(agent: agent), on: agent, log: log, survey: survey),
-      PingKeeper(agent: agent, log: log, schedule: Ping(at: agent.clock.now)),
+      PingKeeper(agent: agent, log: log),
     ]
   }
 

@@ -14,7 +14,7 @@ struct PingKeeper: Keeper {
   let spacing = Duration.seconds(1)
   let agent: any NodeAccess
   let log: any ControlPlaneAccess
-  var schedule: Ping
+  var schedule = Ping()
   var backoff = DeliveryBackoff()
 
   var signals: [VersionSignal] { [log.applied] }
@@ -32,12 +32,12 @@ struct PingKeeper: Keeper {
       return pass.skip()
     }
     pass.again(after: ServerConcerns.interval)
-    let now = pass.clock.now
     guard await log.isLeading() else {
-      schedule = Ping(at: now)
       backoff = DeliveryBackoff()
       return pass.skip()
     }
+    let now = pass.clock.now
+    schedule.look(at: cluster, now: now, wall: agent.clock.wall)
     if now >= schedule.next, backoff.allowsAttempt(at: now), await isWorking(cluster) {
       await ping(try await Receiver(digest, on: agent), at: now)
     }

@@ -11,11 +11,20 @@ package struct Ping: Sendable {
   package static let messageCondition: ConditionID = "notify"
 
   /// The earliest time of the next call.
-  package private(set) var next: Instant
+  package private(set) var next = Instant.zero
+  private var lastLook: (term: UInt64, instant: Instant, wall: Timestamp)?
 
-  /// Begins the wait of a server that starts, or does not lead. A new leader vouches for nothing
+  package init() {}
+
+  /// Takes a leader's look at its cluster. After an election or a standstill it vouches for nothing
   /// until it can have learned which disks are slow or full.
-  package init(at now: Instant) { next = now + MessageQueue.delay }
+  package mutating func look(at cluster: Cluster, now: Instant, wall: Timestamp) {
+    let hasWatched = lastLook.map { last in
+      last.term == cluster.term && max(now - last.instant, wall - last.wall) < MessageQueue.delay
+    }
+    if hasWatched != true { next = max(next, now + MessageQueue.delay) }
+    lastLook = (cluster.term, now, wall)
+  }
 
   /// Notes a call that has arrived.
   package mutating func noteCall(at now: Instant) { next = now + Self.interval }

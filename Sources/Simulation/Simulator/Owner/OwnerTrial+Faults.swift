@@ -13,6 +13,10 @@ extension OwnerTrial {
 
   func isPaused(_ node: SimulatedNode) -> Bool { has(.pause, node) || has(.sleep, node) }
 
+  func hasBadDisk(_ node: SimulatedNode) -> Bool {
+    faults.contains { $0.kind.isOfDisk && has($0.kind, node) }
+  }
+
   /// Begins and ends the faults of this second.
   func applyFaults() {
     if time.isMultiple(of: 5) { announceWork() }

@@ -28,7 +28,7 @@ final class SimulatedAgent {
   /// The state after the events that `incidents` has taken.
   private var tracked: Cluster
 
-  private var pings: Ping
+  private var pings = Ping()
   private var failures = HealthFailures()
 
   /// - Parameter start: The state in which the receivers were set.
@@ -40,7 +40,6 @@ final class SimulatedAgent {
     adopted = start.lastIndex
     incidents = IncidentTracker(after: start)
     tracked = start
-    pings = Ping(at: node.clock.clock(at: trial.world.now).monotonic)
   }
 
   private var world: World { trial.world }
@@ -140,7 +139,8 @@ final class SimulatedAgent {
   }
 
   private func ping() {
-    guard node.isLeader else { return pings = Ping(at: clock.monotonic) }
+    guard node.isLeader else { return }
+    pings.look(at: node.cluster, now: clock.monotonic, wall: clock.wall)
     guard clock.monotonic >= pings.next,
       trial.bug == .pingsWithoutWrites ? hasQuorum : isWorking, trial.ping(from: node)
     else { return }
