@@ -117,6 +117,8 @@ package struct NetworkLayout: Equatable, Sendable {
   var uplink: String?
   /// Nil if every machine may reach the pods.
   var firewall: PodFirewall?
+  /// What firewalld accepts from the node's link; nil unless muster has to keep pods from the rest.
+  var openings: [String]?
   private let link: AddressRange
   private let alwaysTunnels: Bool
 
@@ -243,7 +245,7 @@ package struct NetworkLayout: Equatable, Sendable {
       ),
       (
         "incoming", "filter hook input priority -10",
-        ["\(tunnel) \(outer) saddr @members \(toHost)accept", "\(tunnel) drop"]
+        ["\(tunnel) \(outer) saddr @members \(toHost)accept", "\(tunnel) drop"] + closedPorts
       ),
       // A pod's packets would have a member's address there.
       ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),
@@ -264,6 +266,20 @@ package struct NetworkLayout: Equatable, Sendable {
       let ip = all.isIPv6 ? "ip6" : "ip"
       return "iifname != \"\(WireGuardDevice.name)\" \(ip) saddr \(all) \(ip) saddr != \(own) drop"
     }
+  }
+
+  /// The TCP ports of its node that a pod needs, whatever the firewall says.
+  private static let portsForPods = [dnsPort, 6443, 10250]
+
+  /// Keeps pods from the ports that firewalld closes to others.
+  private var closedPorts: [String] {
+    guard let openings else { return [] }
+    let usual = [
+      "ct state established,related", "ct status dnat", #"iifname "lo""#, "meta l4proto { 1, 58 }",
+      "udp dport \(Self.dnsPort)",
+    ]
+    return (usual + Self.portsForPods.map { "tcp dport \($0)" } + openings).map { "\($0) accept" }
+      + ranges.whole.map { "\($0.isIPv6 ? "ip6" : "ip") saddr \($0) counter reject" }
   }
 
   private var maySwitch: Bool { stage != .plain || host.isPublic }
@@ -317,7 +333,7 @@ package struct NetworkLayout: Equatable, Sendable {
       "FORWARD -s \(pods)", "FORWARD -d \(pods)",
       "INPUT -s \(pods) -p udp --dport \(Self.dnsPort)",
     ]
-    rules += [Self.dnsPort, 6443, 10250].map { "INPUT -s \(pods) -p tcp --dport \($0)" }
+    rules += Self.portsForPods.map { "INPUT -s \(pods) -p tcp --dport \($0)" }
     if pods.isIPv6 == host.isIPv6 {
       rules += ["INPUT", "OUTPUT"].map { "\($0) -p udp --dport \(Self.port)" }
     }

@@ -150,8 +150,8 @@ package struct NodeNetwork: Sendable {
     else { return }
     try save()
     let link = try await KernelNetwork.link(with: new.host)
-    new.uplink = link?.ifname
-    new.firewall = spec.firewall
+    (new.uplink, new.firewall) = (link?.ifname, spec.firewall)
+    new.openings = try await Firewalld.openings(to: spec.ranges.whole, link: link?.ifname)
     let isNew = new != layout
     // A step of a switch must not disturb the probes that prove it.
     let hasMoved = new.addresses != layout?.addresses || new.stage == layout?.stage && isNew

@@ -122,8 +122,72 @@ struct ProbeRuleTests {
         == [
           ["--zone=trusted", "--add-source=10.244.0.0/16"], ["--zone=work", "--add-port=8473/udp"],
         ])
-    let rules = "ip saddr 10.244.0.0/16 goto filter_FWD_trusted\nudp dport 8473 accept"
+    let rules = Self.zones + "\nudp dport 8473 accept"
     #expect(Firewalld.additions(for: pods, zone: nil, to: rules).isEmpty)
+    // The operator's rule for the pods stays after a reload, and puts them into no zone.
+    let reloaded = rules.replacing("ip saddr 10.244.0.0/16 goto filter_IN_trusted", with: "")
+    #expect(Firewalld.additions(for: pods, zone: nil, to: reloaded).count == 1)
+  }
+
+  /// A part of the table of firewalld 1.3.3.
+  private static let zones = """
+    \tchain filter_INPUT_ZONES {
+    \t\tip saddr 10.244.0.0/16 goto filter_IN_trusted
+    \t\tiifname "eth0" goto filter_IN_work
+    \t\tiifname "eth1" goto filter_IN_trusted
+    \t\tgoto filter_IN_public
+    \t}
+    \tchain filter_IN_public_allow {
+    \t\ttcp dport 22 ct state { new, untracked } accept
+    \t}
+    \tchain filter_IN_work_allow {
+    \t\tudp dport 6000-6010 accept
+    \t\tip saddr @office tcp dport 5432 accept
+    \t\tip saddr 10.244.0.0/16 tcp dport 5433 accept
+    \t}
+    \tchain filter_IN_trusted {
+    \t\tjump filter_IN_trusted_allow
+    \t\taccept
+    \t}
+    """
+
+  @Test("Under firewalld, pods reach only the ports that the node's zone opens, and the cluster's")
+  func firewalldPorts() throws {
+    let pods = try #require(AddressRange.list("10.244.0.0/16"))
+    func openings(_ link: String?, _ rules: String = Self.zones) -> [String]? {
+      Firewalld.openings(to: pods, link: link, in: rules)
+    }
+    #expect(openings("eth0") == ["udp dport 6000-6010", "ip saddr 10.244.0.0/16 tcp dport 5433"])
+    #expect(openings("eth2") == ["tcp dport 22"] && openings(nil) == ["tcp dport 22"])
+    #expect(openings("eth1") == nil)
+    let chosen = Self.zones.replacing("/16 goto filter_IN_trusted", with: "/16 goto filter_IN_home")
+    #expect(openings("eth0", chosen) == nil)
+    let secondRelease = """
+      chain filter_INPUT_POLICIES {
+      iifname "eth1" jump filter_IN_trusted
+      iifname "eth1" accept
+      jump filter_IN_policy_allow-host-ipv6
+      jump filter_IN_public
+      reject with icmpx admin-prohibited
+      }
+      chain filter_IN_public_allow {
+      tcp dport 22 accept
+      }
+      """
+    #expect(openings("eth0", secondRelease) == ["tcp dport 22"])
+    #expect(openings("eth1", secondRelease) == nil)
+
+    let ranges = try #require(PodRanges("10.244.0.0/16"))
+    let node = NodeRange(node: NodeID(1), number: 1, address: "10.0.0.1/24")
+    var layout = try #require(NetworkLayout(node, in: ranges, alwaysTunnels: true))
+    #expect(!layout.table(members: []).contains("reject"))
+    layout.openings = openings(nil)
+    let rules = try #require(layout.chains.first { $0.name == "incoming" }).rules
+    #expect(
+      rules.suffix(5) == [
+        "tcp dport 1053 accept", "tcp dport 6443 accept", "tcp dport 10250 accept",
+        "tcp dport 22 accept", "ip saddr 10.244.0.0/16 counter reject",
+      ])
   }
 
   @Test("What another node sends goes into a command only if it is a name or an address")
