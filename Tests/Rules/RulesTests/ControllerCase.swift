@@ -7,7 +7,7 @@ struct ControllerCase: Sendable, CustomTestStringConvertible {
   static let all: [ControllerCase] = [
     .access, .nodes, .dns, .volumes, .networkPolicy, .failover, .loadBalancers, .drain,
     .endedPods, .ingress, .metricsServer, .transfers, .backups, .ingressRoutes, .certificates,
-    .webhooks, .withdrawal, .sites, .teams,
+    .webhooks, .withdrawal, .sites, .teams, .sharedAddresses,
   ]
 
   let controller: any Controller

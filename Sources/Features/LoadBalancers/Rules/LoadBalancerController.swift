@@ -4,7 +4,7 @@ import Projections
 
 /// Gives Services of the type LoadBalancer an address of the pool, or else those of the nodes.
 package struct LoadBalancerController: Controller {
-  private static let services = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
+  static let services = ObjectQuery<Service>(fields: ["spec.type": "LoadBalancer"])
   /// Without a pool, a Service has the addresses of this many nodes at most.
   private static let nodeLimit = 16
   private static let alertLimit = 5

@@ -1,4 +1,4 @@
 /// The controllers of Services of the type LoadBalancer.
 package let loadBalancerControllers: [any Controller] = [
-  LoadBalancerController()
+  LoadBalancerController(), SharedAddressController(),
 ]
