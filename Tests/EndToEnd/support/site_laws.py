@@ -1,10 +1,13 @@
 """The laws for the answers of the ingress. They read Kubernetes's specification, and know none of muster's routes.
 
 1. A request that the specification gives to a protected path reaches no application without that protection.
-2. A request that plain Traefik gives to an IngressRoute or an HTTPRoute stays there, unless the first law takes it.
+2. A request that plain Traefik gives to an IngressRoute or an HTTPRoute stays there, unless law 1 or 5 takes it.
 3. Any other request that plain Traefik serves is served by the same site, by the one that the specification names,
    or by an IngressRoute that stands before that one.
 4. Plain HTTP is redirected exactly for the paths of an Ingress that asks for it.
+5. A protected path has no route on another Ingress's alias, and may have none for plain HTTP. No less specific Ingress
+   gets those requests, so they may be denied, or redirected to HTTPS.
+6. An open Ingress gets no request from a protected IngressRoute that is at least as specific.
 
 The specification orders only the rules of Ingresses. So plain Traefik decides between an Ingress and another kind,
 unless an open IngressRoute is no more specific than a protected path. Two more things are outside the specification: an
@@ -61,6 +64,10 @@ class Laws:
             if rule.host in names or rule.host and site.annotations.get(NGINX + "server-alias") == host
         ]
         self.names = names
+        aliased = {rule.host for _, rule in self.rules if rule.host not in names}
+        self.behind_alias = [
+            (site, rule) for site in sites if site.is_ingress for rule in site.rules if rule.host in aliased
+        ]
         # A canary also answers for the aliases of the Ingress that has its rules.
         own = [site for site, _ in self.rules]
         canaries = [site for site in sites if site.is_canary and any(site.rules == each.rules for each in own)]
@@ -96,6 +103,11 @@ class Laws:
         if served and served in winners:
             plain = answer
         before = self.sites.get(plain.site) if plain.site is not None else None
+        routeless = self.routeless(request, matching, owners)
+        if routeless and (answer == DENIED or answer == REDIRECTED and not request.is_secure):
+            return None
+        if served and served.is_ingress and (guard := self.bypassed(request, served, claims, routeless)):
+            return f"site {guard.site.number} protects the path, and the less specific site {served.number} answers"
         if answer == REDIRECTED:
             return self.unasked_redirect(request, matching, owners, winners)
         if served and served.is_protected and answer.status == 200 and not request.has_password:
@@ -127,9 +139,48 @@ class Laws:
             # It does not order the open path that it names and an IngressRoute. Plain Traefik does.
             is_above = bool(owners) and served in self.winners(request, [served, *(each.site for each in owners)])
             is_next = (is_overreach or is_above) and not self.answers_for(plain, owners)
-            if is_next or served in self.winners(replace(request, wants_canary=False)):
+            is_guard = served.is_protected and any(
+                own.rank >= claim.rank
+                for own in claims
+                for claim in ingresses
+                if own.site == served and not claim.site.is_protected
+            )
+            if is_next or is_guard or served in self.winners(replace(request, wants_canary=False)):
                 return None
         return self.harm(plain, answer, ingresses, owners)
+
+    def routeless(self, request: Request, matching: list[Claim], owners: list[Claim]) -> list[Claim]:
+        """Returns the protected paths of the fifth law."""
+        secure = replace(request, is_secure=True)
+        only_secure = [
+            claim
+            for claim in matching
+            if claim.is_specified and claim.site.takes(secure) and not claim.site.takes(request)
+            if all(owner.rank < claim.rank or not (owner.is_ordered and claim.is_ordered) for owner in owners)
+        ]
+        aliased = [self.claim(site, rule, request.path) for site, rule in self.behind_alias]
+        return [
+            claim
+            for claim in only_secure + [each for each in aliased if each and not each.is_overreach]
+            if claim.site.is_ingress and claim.site.is_protected
+        ]
+
+    @staticmethod
+    def bypassed(request: Request, served: Site, claims: list[Claim], routeless: list[Claim]) -> Claim | None:
+        """Returns a claim of the fifth or sixth law that an open Ingress has taken the request from."""
+        own = [claim for claim in claims if claim.site == served]
+        if not own or served.is_protected or served.is_canary:
+            return None
+        for guard in routeless:
+            # An alias belongs to one host.
+            is_beside = guard.is_specified or all(claim.rule.host == guard.rule.host for claim in own)
+            if is_beside and all(claim.rank < guard.rank for claim in own):
+                return guard
+        for guard in claims:
+            works = guard.site.middleware not in (None, "missing") and request.path.startswith(guard.rule.path)
+            if works and all(claim.is_ordered and claim.is_specified and claim.rank <= guard.rank for claim in own):
+                return guard
+        return None
 
     def winners(self, request: Request, among: list[Site] | None = None) -> list[Site]:
         """Returns the sites whose routes have the highest priority in plain Traefik."""

@@ -129,6 +129,29 @@ extension ControllerBench {
     #expect(try bench.ownRoutes("deny") == [] && bench.alerts == [])
   }
 
+  @Test("The policy for teams knows who serves each host, and goes with the last team")
+  func teamHosts() async throws {
+    var certificate = Ingress(named: "certificate", in: "shop")
+    certificate.spec.rules = [.init(host: "*.io", paths: [])]
+    var grant = Ingress(named: "grant", in: "team")
+    grant.spec.rules = [.init(host: "a.io", paths: [])]
+    let bench = try ControllerBench.running([
+      certificate, grant, Ingress("blog", hosts: ["b.io"]).forNginx(["server-alias": "c.io, o'x"]),
+    ])
+    var user = KubernetesUser(id: 1, name: "ann", role: .edit, expires: Timestamp(seconds: 1))
+    user.namespaces = ["team"]
+    bench.host.state.setup.users["ann"] = .init(user, at: 1)
+    var policy: JSONValue? {
+      bench.api[Manifest<Kinds.AdmissionPolicy>.self, "muster-ingress-hosts"]?.body["spec"]
+    }
+    try await bench.wait(for: "the policy") { policy != nil }
+    #expect(
+      policy?["variables"].elements.first?["expression"].text
+        == "{'-': ['-'], 'a.io': ['shop', 'team'], 'b.io': ['shop'], 'c.io': ['shop']}")
+    bench.host.state.setup.users = [:]
+    try await bench.wait(for: "its end") { policy == nil }
+  }
+
   @Test("The ingress is not turned on if that would open a site")
   func openSite() throws {
     let vault = Ingress("vault", hosts: ["b.io"]).with(["auth-type": "basic"])

@@ -37,7 +37,8 @@ private struct Arrangement {
       let path = IngressPath(
         ingress.hostPaths(for: provider)[0], of: ingress, provider,
         as: IngressProtection.protects(ingress, with: provider) ? .protected : .open, context)
-      return ingress.asksForRedirect ? [path, path.redirect] : [path]
+      return [path, ingress.asksForRedirect ? path.redirect : nil, path.plainPart]
+        .compactMap(\.self)
     }
     order = RouteOrder(paths, beside: rules)
   }
@@ -158,12 +159,83 @@ private struct Arrangement {
     #expect(rule.count == priority && copy[nginx: "auth-type"] == "basic")
   }
 
-  @Test("A protected path that can have no copy is named, and denied only if it is exact")
+  @Test("A protected path that can have no copy is named, and denied")
   func noCopy() {
     let admin = site("/admin", "Exact", on: "").forNginx(["auth-type": "basic"])
     let arranged = Arrangement([site("/", on: ""), admin])
     #expect(arranged.order.outranked.map(\.winner.path.path) == ["/"])
     #expect(arranged.denial(of: arranged.paths[1]) == arranged.paths[0].highest + 1)
+  }
+
+  @Test("A prefix that can have no copy is denied, unless it loses only a longer path")
+  func lostPrefix() {
+    let admin = site("/admin", on: "").forNginx(["auth-type": "basic"])
+    let lost = Arrangement([site("/", on: "").with(["router.priority": "100"]), admin])
+    #expect(lost.denial(of: lost.paths[1]) == 101)
+    let vault = site("/").forNginx(["auth-type": "basic"])
+    let part = Arrangement([site("/docs", on: "").with(["router.priority": "9000"]), vault])
+    #expect(part.denial(of: part.paths[1]) == part.paths[1].lowest - 1)
+  }
+
+  @Test(
+    "Plain HTTP for a path that is protected only for HTTPS reaches no less specific route",
+    arguments: [["router.tls": "true"], ["router.entrypoints": "websecure"]])
+  func plainHTTP(onlySecure: [String: String]) throws {
+    let admin = site("/admin").with(password).with(onlySecure)
+    func redirects(_ others: [Ingress], _ rules: [IngressRouteRule] = []) -> [Bool] {
+      Arrangement(others + [admin], beside: rules).order.additions.compactMap {
+        if case .plain(let redirects) = $0.kind { redirects } else { nil }
+      }
+    }
+    let web = ["router.entrypoints": "web"]
+    #expect(redirects([]) == [] && redirects([site("/admin").with(web)]) == [])
+    #expect(redirects([site("/").with(web).with(password)]) == [])
+    #expect(redirects([site("/")]) == [false] && redirects([site("/", on: "")]) == [false])
+    #expect(redirects([], ingressRoute("Host(`a.io`)", isProtected: false)) == [false])
+    #expect(redirects([site("/").with(["muster/redirect": "true"])]) == [true])
+    #expect(redirects([site("/").with(["router.middlewares": "https@file"])]) == [true])
+
+    let arranged = Arrangement([site("/"), admin, site("/admin/", "Exact").with(web)])
+    let plain = try #require(arranged.order.additions.first { $0.path.role == .plain })
+    #expect(plain.priority > arranged.paths[0].highest)
+    #expect(arranged.priorities(of: arranged.paths[3]).lowerBound > plain.priority)
+    let route = plain.path.plainAnswer(priority: plain.priority, redirects: false, aliases: [])
+    #expect(route.entryPoints == ["web"] && !route.asksForTLS)
+    #expect(route[router: "middlewares"] == "deny@file")
+  }
+
+  @Test("With the class nginx, client certificates close the path's own route for plain HTTP")
+  func plainNginx() {
+    let arranged = Arrangement([site("/").forNginx(["auth-tls-secret": "shop/clients"])])
+    #expect(arranged.additions == ["denial /", "plain /"])
+    #expect(arranged.order.additions.last?.priority == arranged.paths[0].highest + 1)
+  }
+
+  @Test("A protected path is denied on an alias where a less specific path would get it")
+  func alias() throws {
+    let shop = site("/").forNginx(["server-alias": "www.a.io"])
+    let admin = site("/admin").forNginx(["auth-type": "basic"])
+    let arranged = Arrangement([shop, admin])
+    let denial = try #require(arranged.order.additions.first)
+    let hosts: [String] = if case .aliases(let hosts) = denial.kind { hosts } else { [] }
+    #expect(hosts == ["www.a.io"] && denial.priority == arranged.paths[0].highest + 1)
+    for others in [[admin.with(["server-alias": "www.a.io"])], [admin, site("/", on: "www.a.io")]] {
+      #expect(!Arrangement([shop] + others).additions.contains("aliases /admin"))
+    }
+  }
+
+  @Test(
+    "A protected IngressRoute keeps its requests from an open path that is no more specific",
+    arguments: [
+      ("Host(`a.io`) && Path(`/in`)", "/", "a.io", true), ("Host(`a.io`)", "/", "a.io", true),
+      ("Host(`a.io`)", "/grafana", "", true), ("Host(`a.io`)", "/docs/", "a.io", false),
+      ("Path(`/in`)", "/", "a.io", false), ("Host(`b.io`)", "/", "a.io", false),
+    ])
+  func protectedRule(match: String, path: String, host: String, isKept: Bool) {
+    let open = site(path, on: host)
+    let arranged = Arrangement([open], beside: ingressRoute(match, isProtected: true))
+    #expect(arranged.order.additions.contains { $0.priority > arranged.paths[0].highest } == isKept)
+    #expect(Arrangement([open], beside: ingressRoute(match, isProtected: false)).additions == [])
   }
 
   @Test(
@@ -180,7 +252,9 @@ private struct Arrangement {
     let arranged = Arrangement(
       [site("/"), site("/in", "Exact").with(password)],
       beside: ingressRoute(match, isProtected: isProtected))
-    #expect(arranged.additions == ["denial /in", "copy /in"] + (isKept ? ["keeper /in"] : []))
+    #expect(
+      arranged.additions.filter { $0 != "keeper /" }
+        == ["denial /in", "copy /in"] + (isKept ? ["keeper /in"] : []))
   }
 
   @Test(
@@ -207,7 +281,8 @@ private struct Arrangement {
       arranged.keepers.first?["match"].text
         == #"(Host(`a.io`)) && PathPrefix("/api") && !(Path("/api") || PathPrefix("/api/")) && "#
         + #"HostRegexp("^a\\.io$")"#)
-    #expect(Arrangement([site("/"), site("/api")], beside: rules).additions == [])
+    let both = Arrangement([site("/"), site("/api")], beside: rules)
+    #expect(both.additions == ["keeper /", "keeper /api"])
     #expect(Arrangement([site("/api/")], beside: rules).additions == [])
     let open = ingressRoute("Host(`a.io`)", isProtected: false)
     #expect(Arrangement([site("/api")], beside: open).additions == [])

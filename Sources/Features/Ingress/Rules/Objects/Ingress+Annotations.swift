@@ -51,6 +51,11 @@ extension Ingress {
     metadata.annotations[Self.redirectAnnotation].flatMap(TypedValue.truth) == true
   }
 
+  /// Whether the provider for nginx redirects its plain HTTP requests to HTTPS.
+  var redirectsWithNginx: Bool {
+    isOn(nginx: "force-ssl-redirect") || !spec.tls.isEmpty && self[nginx: "ssl-redirect"] != "false"
+  }
+
   /// Whether the standard provider serves it only by TLS, on all of its entry points.
   var asksForTLS: Bool {
     self[router: "tls"].flatMap(TypedValue.truth)

@@ -23,18 +23,24 @@ struct AddedRoutes {
     let named = Set(survey.ingresses.flatMap(\.spec.rules).map(\.host))
     for addition in order.additions {
       let path = addition.path
+      let isOwnHost = path.ingress.spec.rules.contains { $0.host == path.host }
+      let aliases = path.aliases.filter {
+        isOwnHost && HostName.fitsRule($0) && !named.contains($0)
+      }
       switch addition.kind {
       case .copy: ingresses.append(path.copy(priority: addition.priority))
       case .redirect:
         ingresses.append(path.redirect(priority: addition.priority, isStrict: addition.isStrict))
       case .keeper(let rule, let extent):
         ingressRoutes.append(rule.keeper(for: path, extent, priority: addition.priority))
+      case .plain(let redirects):
+        ingresses.append(
+          path.plainAnswer(priority: addition.priority, redirects: redirects, aliases: aliases))
+      case .aliases(let hosts):
+        if mayDeny { ingresses.append(path.denial(onAliases: hosts, priority: addition.priority)) }
       case .denial:
-        let isOwnHost = path.ingress.spec.rules.contains { $0.host == path.host }
-        let aliases = path.provider == .nginx && isOwnHost ? path.ingress.aliases : []
         let denial = path.denial(
-          priority: addition.priority, isStrict: addition.isStrict,
-          aliases: aliases.filter { HostName.fitsRule($0) && !named.contains($0) },
+          priority: addition.priority, isStrict: addition.isStrict, aliases: aliases,
           tlsOptions: Self.tlsOptions(toDeny: path, survey))
         if mayDeny, let denial { ingresses.append(denial) }
       }
@@ -74,7 +80,8 @@ struct AddedRoutes {
       let openHosts =
         mayClose && path.role == .protected && ingress.hasTLSOptions(with: provider)
         ? survey.tlsHosts.withoutOptions(below: path.host) : []
-      return [path] + (redirects ? [path.redirect] : []) + openHosts.map(path.exposed(on:))
+      let parts = [redirects ? path.redirect : nil, mayClose ? path.plainPart : nil]
+      return [path] + parts.compactMap(\.self) + openHosts.map(path.exposed(on:))
     }
   }
 

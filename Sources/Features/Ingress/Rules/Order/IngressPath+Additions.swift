@@ -7,7 +7,7 @@ extension IngressPath {
 
   var identity: String { "\(ingress.fullName) \(host) \(path.pathType) \(path.path)" }
 
-  /// - Parameter kind: `rank`, `guard`, `deny` or `https`.
+  /// - Parameter kind: `rank`, `guard`, `deny`, `plain`, `alias` or `https`.
   func name(_ kind: String) -> String { "muster-\(kind)-\(JSONValue.string(identity).fingerprint)" }
 
   // MARK: Copies
@@ -98,6 +98,24 @@ extension IngressPath {
       denial[router: "tls.options"] = tlsOptions == "" ? nil : tlsOptions
     }
     return denial
+  }
+
+  /// Returns an Ingress that answers its plain HTTP requests, and passes none on.
+  func plainAnswer(priority: Int, redirects: Bool, aliases: [String]) -> Ingress {
+    var route = answer("plain", on: [host] + aliases, priority: priority, isStrict: true)
+    route.metadata.annotations["muster/guards"] = ingress.fullName
+    route[router: "entrypoints"] = "web"
+    route[router: "middlewares"] =
+      redirects ? OwnRoutes.redirectMiddleware : OwnRoutes.denyMiddleware
+    return route
+  }
+
+  /// Returns an Ingress that answers its requests on some aliases with 403.
+  func denial(onAliases aliases: [String], priority: Int) -> Ingress {
+    var route = answer("alias", on: aliases, priority: priority, isStrict: true)
+    route.metadata.annotations["muster/guards"] = ingress.fullName
+    route[router: "middlewares"] = OwnRoutes.denyMiddleware
+    return route
   }
 
   /// Returns an Ingress in `kube-system` for a middleware that answers by itself.

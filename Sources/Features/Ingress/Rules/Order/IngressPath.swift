@@ -8,6 +8,8 @@ struct IngressPath {
     case exposed
     /// The redirect to HTTPS that its Ingress asks for.
     case redirect
+    /// The plain HTTP requests of a path whose protection is only for HTTPS. No route may get them.
+    case plain
   }
 
   let ingress: Ingress
@@ -100,9 +102,34 @@ struct IngressPath {
 
   /// The entry points on which its route takes requests. With `router.tls`, it takes no plain HTTP.
   var reach: Set<String> {
-    let needsTLS = provider == .standard && role != .redirect && ingress.asksForTLS
-    return needsTLS ? entryPoints.subtracting(["web"]) : entryPoints
+    guard provider == .standard, role != .redirect, role != .plain else { return entryPoints }
+    return ingress.asksForTLS ? entryPoints.subtracting(["web"]) : entryPoints
   }
+
+  /// The further hosts on which its route takes requests.
+  var aliases: [String] { provider == .nginx && !host.isEmpty ? ingress.aliases : [] }
+
+  /// Whether it answers plain HTTP with a redirect, or has a middleware that may do so.
+  var mayRedirect: Bool {
+    provider == .nginx ? ingress.redirectsWithNginx : ingress.asksForRedirect || !protection.isEmpty
+  }
+
+  /// Returns its plain HTTP requests; nil unless its protection is only for HTTPS. They rank below
+  /// a route for the same path by HTTP, unless that is its own.
+  var plainPart: IngressPath? {
+    let hasOwnRoute = reach.contains("web")
+    guard role == .protected, reach.contains("websecure"), !hasOwnRoute || asksOnlyByTLS else {
+      return nil
+    }
+    var part = self
+    part.role = .plain
+    part.entryPoints = ["web"]
+    if hasOwnRoute { part.rank[rank.count - 1] = 1 } else { part.rank[rank.count - 2] = -1 }
+    return part
+  }
+
+  /// With the class `nginx`, a path with client certificates also has a route without TLS.
+  private var asksOnlyByTLS: Bool { provider == .nginx && ingress.hasTLSOptions(with: .nginx) }
 
   /// Returns the redirect of its plain HTTP requests. That stands above its own route, and below a
   /// route that serves the same path by HTTP in its place.
@@ -151,6 +178,11 @@ struct IngressPath {
 
   /// Returns whether it is protected, and another path lacks that protection.
   func isExposed(by other: IngressPath) -> Bool {
-    role == .exposed || role == .protected && other.protection != protection
+    switch role {
+    case .exposed: true
+    case .protected: other.protection != protection
+    case .plain: other.role != .plain && (other.protection != protection || other.asksOnlyByTLS)
+    case .open, .redirect: false
+    }
   }
 }

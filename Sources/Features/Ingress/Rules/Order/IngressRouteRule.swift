@@ -87,11 +87,26 @@ struct IngressRouteRule {
   func yields(to path: IngressPath) -> Bool {
     let host = hosts.first ?? ""
     guard let shape, !isProtected, !hasOwnPriority,
-      path.role == .protected || path.role == .exposed,
+      path.role != .open, path.role != .redirect,
       host.isEmpty || HostName.covers(hosts, path.host)
     else { return false }
+    // Its owner serves that very path by HTTP.
+    if path.role == .plain, host == path.host, shape.stem == path.shape.stem { return false }
     return mayOverlap(path) && shape.mayOverlap(path.shape)
       && (host != path.host || !path.shape.rank.lexicographicallyPrecedes(shape.rank))
+  }
+
+  /// Returns whether it is protected, and at least as specific as an open path that Traefik ranks
+  /// above it. A chosen priority on either side decides by itself.
+  func protects(_ path: IngressPath) -> Bool {
+    guard let shape, isProtected, !hasOwnPriority, !path.hasOwnPriority, path.protection.isEmpty,
+      path.role == .open || path.role == .redirect, priority <= path.highest,
+      mayOverlap(path), shape.mayOverlap(path.shape)
+    else { return false }
+    let host = hosts.first ?? ""
+    guard host == path.host else { return path.host.isEmpty || HostName.covers([path.host], host) }
+    let rank = shape.text.isEmpty ? [0, 0] : shape.rank
+    return !rank.lexicographicallyPrecedes(path.shape.rank)
   }
 
   /// Returns a copy that matches only some requests of a path.
@@ -102,8 +117,8 @@ struct IngressRouteRule {
       "(\(route["match"].text))", condition(for: path.shape, extent), condition(for: path.host),
     ].compactMap(\.self)
     let identity: JSONValue = [
-      .string(object.metadata.name), route, .string(path.identity), .bool(path.role == .redirect),
-      .bool(extent == .overreach),
+      .string(object.metadata.name), route, .string(path.identity),
+      path.role == .plain ? "plain" : .bool(path.role == .redirect), .bool(extent == .overreach),
     ]
     var copy = Manifest<Kinds.IngressRoute>.managed(
       "muster-keep-\(identity.fingerprint)", in: object.metadata.namespace,

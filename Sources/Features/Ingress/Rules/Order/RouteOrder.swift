@@ -6,11 +6,18 @@
 ///
 /// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
 /// stands just below each protected path. It answers only while that route is missing.
+///
+/// A protected path has no route on another Ingress's alias, and may have none for plain HTTP. If
+/// a less specific route would get those requests, muster answers them itself.
 struct RouteOrder {
   /// A route that muster adds for a path.
   struct Addition {
     enum Kind {
       case copy, denial, redirect
+      /// Answers the plain HTTP requests of a path that is protected only for HTTPS.
+      case plain(redirects: Bool)
+      /// Denies the path on some aliases of its host.
+      case aliases([String])
       /// Keeps some requests of the path with a route of an IngressRoute.
       case keeper(IngressRouteRule, IngressRouteRule.Extent)
     }
@@ -26,7 +33,7 @@ struct RouteOrder {
     let path: IngressPath
     /// The highest priority among its route and the additions for it.
     let top: Int
-    var isRaised: Bool { top > path.highest || path.role == .redirect }
+    var isRaised: Bool { top > path.highest || path.role == .redirect || path.role == .plain }
   }
 
   private(set) var additions: [Addition] = []
@@ -42,35 +49,46 @@ struct RouteOrder {
     byHost = Dictionary(grouping: paths, by: \.host)
     self.rules = rules.sorted { $0.priority < $1.priority }
     for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
-      let top = max(place(path), undoOverreach(of: path))
+      closeAliases(of: path)
+      guard let own = place(path) else { continue }
+      let top = path.role == .plain ? own : max(own, undoOverreach(of: path))
       placed[path.host, default: []].append(Placed(path: path, top: top))
     }
   }
 
-  /// Adds the routes for a path, and returns their highest priority.
-  private mutating func place(_ path: IngressPath) -> Int {
+  /// Adds the routes for a path, and returns their highest priority; nil if it has no route.
+  private mutating func place(_ path: IngressPath) -> Int? {
     let rivals = rivals(of: path)
     let priorities = rivals.map(\.top) + competitors(of: path)
     let isBeaten = !priorities.isEmpty
     // Traefik takes the priority 0 for none.
     let bar = max(priorities.max() ?? 0, 0)
     switch path.role {
+    case .plain: return closePlain(path)
     case .exposed:
       return add([.denial], for: path, above: max(bar, path.highest), isStrict: false)
     case .redirect:
       let isStrict = rivals.contains { $0.isRaised && $0.path.ingress == path.ingress }
       return add([.redirect], for: path, above: max(bar, path.lowest - 1), isStrict: isStrict)
     case .open:
-      guard isBeaten, path.canRise(above: bar) else { return path.highest }
-      return add([.copy], for: path, above: bar, isStrict: true)
+      if isBeaten, path.canRise(above: bar) {
+        return add([.copy], for: path, above: bar, isStrict: true)
+      }
+      guard rules.contains(where: { $0.protects(path) }) else { return path.highest }
+      return add([], for: path, above: path.highest, isStrict: false)
     case .protected:
       if isBeaten, path.canRise(above: bar) {
         return add([.denial, .copy], for: path, above: max(bar, path.lowest - 1), isStrict: true)
       }
       if let winner = rivals.last(where: { path.isExposed(by: $0.path) }) {
         outranked.append((path, winner.path))
-        // A prefix may have lost only some of its requests.
-        if path.shape.matcher == .exact {
+        // A longer path of another host takes only some requests of a prefix.
+        let isLost = rivals.contains { rival in
+          path.isExposed(by: rival.path) && rival.top >= path.lowest
+            && rival.path.shape.matcher != .exact
+            && path.shape.stem.hasPrefix(rival.path.shape.stem)
+        }
+        if isLost || path.shape.matcher == .exact {
           return add([.denial], for: path, above: bar, isStrict: true)
         }
       }
@@ -78,6 +96,45 @@ struct RouteOrder {
       additions.append(Addition(kind: .denial, path: path, priority: below, isStrict: false))
       return path.highest
     }
+  }
+
+  /// Answers plain HTTP in place of the routes that would get it; returns nil if there is none. The
+  /// answer is 403, unless one of those routes may be the site's redirect.
+  private mutating func closePlain(_ path: IngressPath) -> Int? {
+    let below = placed(for: path.host).filter { path.mayOverlap($0.path) }
+    let takers = below.filter { path.isExposed(by: $0.path) }
+    let priorities = takers.map(\.top) + competitors(of: path)
+    guard let highest = priorities.max() else { return nil }
+    let bar = max(highest, 0)
+    let others = rules.filter { $0.mayOverlap(path) && !$0.yields(to: path) }
+    let redirects =
+      path.ingress.asksForRedirect || takers.contains(where: \.path.mayRedirect)
+      || others.contains { $0.isProtected && $0.priority < bar }
+    additions.append(
+      Addition(kind: .plain(redirects: redirects), path: path, priority: bar + 1, isStrict: true))
+    return keep(others.filter { $0.priority >= bar }, .strict, of: path, bar + 1)
+  }
+
+  /// In ingress-nginx, an alias holds for all Ingresses of a host. In Traefik it holds for one, and
+  /// for no copy. This denies a protected path on the aliases where a less specific path wins.
+  private mutating func closeAliases(of path: IngressPath) {
+    guard path.role == .protected || path.role == .exposed else { return }
+    var bars: [String: Int] = [:]
+    for other in placed[path.host, default: []].map(\.path)
+    where other.role != .plain && other.rank != path.rank && path.isExposed(by: other)
+      && path.shape.mayOverlap(other.shape) && !other.ingress.hasTLSOptions(with: .nginx)
+    {
+      let wins = other.highest >= path.highest - path.canaryLength
+      for alias in other.aliases
+      where (wins || !path.aliases.contains(alias)) && byHost[alias] == nil
+        && HostName.fitsRule(alias)
+      {
+        bars[alias] = max(bars[alias] ?? 0, other.highest)
+      }
+    }
+    guard let bar = bars.values.max() else { return }
+    additions.append(
+      Addition(kind: .aliases(bars.keys.sorted()), path: path, priority: bar + 1, isStrict: true))
   }
 
   /// Stacks some routes above a priority, and returns the highest that they reach.
@@ -91,7 +148,7 @@ struct RouteOrder {
       if case .copy = kind { top = path.highestOfCopy(at: top) }
     }
     let winners = rules.filter {
-      path.loses(to: $0) && $0.mayOverlap(path) && !$0.yields(to: path)
+      path.loses(to: $0) && $0.mayOverlap(path) && !$0.yields(to: path) || $0.protects(path)
     }
     return keep(winners, isStrict || path.provider == .nginx ? .strict : .loose, of: path, top)
   }
@@ -122,7 +179,10 @@ struct RouteOrder {
     let next = rules.filter { rule in
       rule.mayOverlap(path) && rule.shape?.mayMatch(beside: path.shape, isStrict: false) != false
     }.drop { rule in
-      !rule.isProtected || others.contains { $0.top >= rule.priority && rule.mayOverlap($0.path) }
+      !rule.isProtected
+        || others.contains {
+          $0.top >= rule.priority && rule.mayOverlap($0.path) && !rule.protects($0.path)
+        }
     }
     return keep(Array(next), .overreach, of: path, path.highest)
   }
@@ -168,7 +228,7 @@ struct RouteOrder {
   /// Returns the priorities of the other routes that would get requests of a protected path: open
   /// IngressRoutes, and prefixes like `/pub` that Traefik also matches with `/publications`.
   private func competitors(of path: IngressPath) -> [Int] {
-    guard path.role == .protected else { return [] }
+    guard path.role == .protected || path.role == .plain else { return [] }
     let open = rules.filter { $0.yields(to: path) }.map(\.priority)
     let keepers = (open.isEmpty ? [] : additions).filter {
       guard case .keeper(let rule, _) = $0.kind else { return false }
@@ -185,7 +245,9 @@ struct RouteOrder {
           && !neighbours.contains { Self.stands($0, between: path, and: other) }
       }
     }
-    return (open + keepers.map(\.priority) + loose.map(\.highest)).filter { $0 >= path.lowest - 1 }
+    return (open + keepers.map(\.priority) + loose.map(\.highest)).filter {
+      path.role == .plain || $0 >= path.lowest - 1
+    }
   }
 
   /// Returns whether a prefix is more specific than one path, and gets all that another one leaves.

@@ -136,9 +136,7 @@ struct IngressCheck {
   /// The provider for nginx redirects by itself, and only its own annotations change that.
   private func ignoredRedirect(_ pass: ControllerPass) -> IngressProblem? {
     let key = Ingress.redirectAnnotation
-    let redirects =
-      ingress.isOn(nginx: "force-ssl-redirect")
-      || !ingress.spec.tls.isEmpty && ingress[nginx: "ssl-redirect"] != "false"
+    let redirects = ingress.redirectsWithNginx
     guard let wish = ingress.metadata.annotations[key].flatMap(TypedValue.truth), wish != redirects
     else { return nil }
     let changes = ["ssl-redirect", "force-ssl-redirect"].map {

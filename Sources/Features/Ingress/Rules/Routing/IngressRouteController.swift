@@ -25,8 +25,9 @@ struct IngressRouteController: Controller {
     var survey = IngressSurvey(of: all, beside: ingressRoutes, providers, traefik, pass)
     if let isOn {
       let objects = AddOnObjects(name: IngressController.objectName, isWanted: isOn)
-      IngressGuard.keepPolicy(
-        objects.only(if: setup[\.ingressGuard]), providers, survey.tlsHosts, &pass)
+        .only(if: setup[\.ingressGuard])
+      IngressGuard.keepPolicy(objects, providers, survey.tlsHosts, &pass)
+      TeamHosts.keepPolicy(objects, survey, &pass)
     }
     survey.examineAll(&pass)
     let added = AddedRoutes(survey, &pass)
