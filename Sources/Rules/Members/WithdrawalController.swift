@@ -69,8 +69,7 @@ package struct WithdrawalController: Controller {
 
   private mutating func move(_ pods: [Pod], _ pass: inout ControllerPass) {
     guard let placement = pass.placement(for: pods) else { return }
-    // The files of an `emptyDir` are still there when the node starts again.
-    let candidates = pods.filter { placement.failover(of: $0) == .isReplaced && !$0.hasEmptyDir }
+    let candidates = pods.filter { placement.failover(of: $0) == .isReplaced }
     for pod in pass.replaceable(among: candidates) {
       movable.insert(pod.fullName)
       pass.change("delete the pod \(pod.fullName) on \(nodeName)", .write(.delete, pod))

@@ -39,6 +39,8 @@ extension PodPlacement {
     }
     // Its successor might come to the same directory, while the old pod still writes there.
     guard !pod.writesToMachine else { return .stays }
+    // The files of an `emptyDir` are still there if the machine comes back in time.
+    guard !pod.hasEmptyDir else { return .stays }
     return pod.isReplica && pod.hasUsualTolerations && !pod.metadata.isEnding ? .isReplaced : .stays
   }
 }

@@ -58,6 +58,8 @@ import Testing
       .stays
     ),
     (hostPath(isReadOnly: true), .isReplaced), (hostPath(isReadOnly: false), .stays),
+    (#""volumes": [{"name": "v", "emptyDir": {}}]"#, .stays),
+    (#""volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}]"#, .isReplaced),
     (#""volumes": [{"name": "v", "iscsi": {"lun": 0}}]"#, .waitsForFence),
     (#""volumes": [{"persistentVolumeClaim": {"claimName": "unknown"}}]"#, .waitsForFence),
   ]
