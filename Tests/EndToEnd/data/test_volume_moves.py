@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from cluster import FULL, TWO_WORKERS, Cluster
+from cluster import FULL, PAIR, TWO_WORKERS, Cluster
 from machines import Machine, wait_until
 from support import bank
 from support.backups import begin
@@ -168,3 +168,18 @@ def test_move_trouble(cluster: Cluster) -> None:
         wait_until("one folder", lambda: sum(each.path(path).exists() for each in cluster.machines) == 1)  # noqa: B023
         wait_until("no leftovers", lambda: not list(target.path(TRANSFERS).iterdir()))  # noqa: B023
         print(f"holds: after {what}, the database is whole on {bank.folder(server, bank.SQLITE)[0].name}", said[2:])
+
+
+@pytest.mark.shape(PAIR)
+def test_mount_within_volume(cluster: Cluster) -> None:
+    """Neither a backup nor a move passes without the files of a mount within the volume."""
+    server = begin(cluster)
+    source, path = bank.folder(server, bank.SQLITE)
+    target = next(each for each in cluster.machines if each.name != source.name)
+    move = f"muster volume move {bank.SQLITE} {target.name}"
+    source.shell(f"mkdir {path}/inner; mount -t tmpfs inner {path}/inner; echo precious >{path}/inner/row")
+    refused("the backup fails", server, "muster backup", "saved only in part", "./inner is a mount point")
+    refused("the move fails", server, move, "./inner is a mount point")
+    expect("the volume has stayed", source, f"cat {path}/inner/row", "precious")
+    source.shell(f"umount {path}/inner")
+    cluster.type(server, f"muster backup && {move}")

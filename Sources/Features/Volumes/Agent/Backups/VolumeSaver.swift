@@ -96,6 +96,12 @@ package struct VolumeSaver: Sendable {
         try await saveLive(parts, because: obstacle.reason, after: superseded, into: &result)
       }
     }
+    // The other files are better than nothing, so this comes last.
+    for part in parts {
+      guard let place = try await VolumeDirectories.innerFileSystem(of: part.path) else { continue }
+      let problem = VolumeDirectories.problem(withFileSystemAt: place)
+      throw Failure("\(part.volume.claim) is saved only in part, since \(problem)")
+    }
   }
 
   private func part(for volume: VolumeToSave) async throws -> Part {

@@ -47,10 +47,16 @@ extension Failure {
   /// Describes `errno`.
   static func system(_ verb: String, entry path: [DirectoryChange.Name]) -> Failure {
     let code = errno
-    let bytes = path.map { $0.dropLast().map { UInt8(truncatingIfNeeded: $0) } }.joined(
-      separator: "/".utf8)
-    let name = escapedForDisplay(String(decoding: Array(bytes).suffix(200), as: UTF8.self))
     if code == ENOSPC { return Failure(DirectoryCopy.NoRoom.message) }
-    return Failure("cannot \(verb) ./\(name): \(String(cString: strerror(code)))")
+    return Failure("cannot \(verb) \(path.shown): \(String(cString: strerror(code)))")
+  }
+}
+
+extension [DirectoryChange.Name] {
+  /// The path of an entry as a message has it, like `./a/b`.
+  var shown: String {
+    let bytes = map { $0.dropLast().map { UInt8(truncatingIfNeeded: $0) } }.joined(
+      separator: "/".utf8)
+    return "./" + escapedForDisplay(String(decoding: [UInt8](bytes).suffix(200), as: UTF8.self))
   }
 }

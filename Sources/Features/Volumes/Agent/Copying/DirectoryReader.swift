@@ -99,9 +99,12 @@ final class DirectoryReader {
     guard entry.path.count < Self.depthLimit else {
       throw Failure("it has directories that are \(Self.depthLimit) deep")
     }
+    if entry.status.device != device, sink is ChangeStream {
+      throw Failure(VolumeDirectories.problem(withFileSystemAt: entry.path.shown))
+    }
     let isQuiet = entry.isQuiet
     guard let directory = OpenDirectory(entry.name, in: entry.directory),
-      // Another file system is left out.
+      // A backup saves the rest, and `VolumeSaver` reports what it lacks.
       let names = entry.status.device == device ? directory.names() : []
     else { return try skip(entry.path) }
     var hasChanged = !known.fingerprints.contains(entry.fingerprint)
