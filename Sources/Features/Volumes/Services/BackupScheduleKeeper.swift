@@ -41,7 +41,9 @@ struct BackupScheduleKeeper: Keeper {
     guard log.memberDirectory.isFormed else { return pass.again(after: spacing) }
     guard await !log.cluster().setup.isRehearsal else { return pass.skip() }
     let ledger = records.ledger(of: log.memberDirectory.cluster.description)
-    if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall) {
+    if let left = ledger.timeUntilDue(schedule, at: pass.clock.wall),
+      try await local?.hasBackup() != false
+    {
       // The wall clock may be set meanwhile.
       pass.again(after: min(left, Self.checkInterval))
       try await local?.reclaimSpace()

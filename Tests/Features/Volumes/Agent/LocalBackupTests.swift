@@ -54,6 +54,21 @@ import VolumesFeature
     }
   }
 
+  @Test("A server whose file or key has vanished takes a new backup at once")
+  func vanished() async throws {
+    try await FakeNode.with { node throws in
+      let bench = bench(node)
+      addDatastore(to: node)
+      await bench.pass(.seconds(200))
+      try node.directory.remove(node.directory.localBackups + "/muster_c_n1_1Z.backup")
+      await bench.pass(.seconds(60))
+      #expect(try numbers(node) == [2])
+      try node.directory.remove(node.directory.localBackups + "/key")
+      await bench.pass(.seconds(60))
+      #expect(try numbers(node) == [2, 3])
+    }
+  }
+
   @Test("On a full disk all but the newest give way, and no new one is taken until there is room")
   func fullDisk() async throws {
     try await FakeNode.with { node throws in

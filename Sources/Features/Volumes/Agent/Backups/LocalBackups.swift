@@ -14,6 +14,12 @@ package struct LocalBackups: Sendable {
 
   private var key: String { directory.localBackups + "/key" }
 
+  /// Returns whether there is a file to restore, and the key that opens it.
+  package func hasBackup() async throws -> Bool {
+    let names = try await LocalMachine.names(in: directory.localBackups)
+    return names.contains("key") && names.contains { $0.hasSuffix("Z.backup") }
+  }
+
   /// Deletes the oldest files while the disk is short of room. The newest one stays.
   package func reclaimSpace() async throws {
     _ = try await makeRoom(for: 0)
