@@ -252,3 +252,29 @@ def test_undo_obstacles(cluster: Cluster) -> None:
     home.shell("rm -r /var/lib/muster-volumes/trash")
     expect("it says beforehand what is lost", server, "muster undo ns/store --dry-run", "no node has its data")
     refused("and brings the rest", server, "muster undo ns/store --yes", "came back", "would start with an empty")
+
+
+@pytest.mark.shape(SINGLE)
+def test_undo_admission(cluster: Cluster) -> None:
+    """A deleted object that a policy or a quota refuses comes back only with --force."""
+    server = cluster.machines[0]
+    server.shell("muster kubectl create namespace store")
+    expect("the namespace is ready", server, f"{KUBECTL} get serviceaccounts", "default")
+    server.shell(
+        f"""{KUBECTL} run strong --image busybox:lab --privileged -- sleep 1000
+        {KUBECTL} debug strong --image busybox:lab -- true
+        {KUBECTL} create job once --image busybox:lab -- true
+        {KUBECTL} create secret generic token --from-literal key=trout
+        {KUBECTL} delete pod/strong job/once secret/token --now"""
+    )
+    for name in "pod/strong", "job/once", "secret/token":
+        expect(f"Kubernetes admits {name}", server, f"muster undo {name} -n store --dry-run", "come back as they were")
+
+    server.shell("muster kubectl label namespace store pod-security.kubernetes.io/enforce=baseline")
+    server.shell(f"{KUBECTL} create quota team --hard secrets=0")
+    expect("the quota counts", server, f"{KUBECTL} get quota team", "0/0")
+    for name, reason in ("pod/strong", "violates PodSecurity"), ("secret/token", "exceeded quota"):
+        refused(f"{name} is refused", server, f"muster undo {name} -n store --yes", reason, "add --force")
+        refused("and stays deleted", server, f"{KUBECTL} get {name}", "not found")
+    cluster.type(server, "muster undo secret/token -n store --yes --force")
+    expect("the advice works", server, f"{KUBECTL} get secret token -o yaml", "dHJvdXQ=")

@@ -35,6 +35,8 @@ struct UndoCommand: AsyncParsableCommand {
   var yes = false
   @Flag(help: "Only show the plan.")
   var dryRun = false
+  @Flag(help: "Bring back deleted objects that a policy, a quota or a webhook refuses.")
+  var force = false
   @Option(help: .reason)
   var reason = ""
 
@@ -65,6 +67,7 @@ struct UndoCommand: AsyncParsableCommand {
       {
         plan = try await UndoSurvey(agent, reader, target).plan(onlyClaims: isEdit)
       }
+      if !force { try await UndoSurvey(agent, reader, target).requireAdmission(of: plan) }
       return (target, plan, isEdit)
     }
     guard isEdit else { return try await bringBack(target, plan) }

@@ -42,9 +42,7 @@ struct UndoSurvey {
     let encryptions = Set(now.compactMap { StoredObject.encryption(of: $0.value) })
     try await addEncrypted(then.filter { facts.now[$0.key] == nil }, encryptions, to: &facts)
     let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
-    let groups = try await kubectl.json(["get", "--raw", "/apis"])["groups"].elements
-    facts.servedVersions = Set(
-      ["v1"] + groups.flatMap { $0["versions"].elements.map { $0["groupVersion"].text } })
+    facts.servedVersions = try await kubectl.servedVersions()
     // Kubernetes stores some kinds in a version that it does not serve.
     facts.servedVersions.formUnion(facts.now.values.compactMap { $0?.apiVersion })
     facts.servedVersions.formUnion([
@@ -69,6 +67,38 @@ struct UndoSurvey {
     plan = try UndoPlan(for: target.key, facts, onlyClaims: onlyClaims)
     plan.volumes = places.filter { plan.volumes[$0.key] != nil }
     return plan
+  }
+
+  /// Throws unless Kubernetes would let the objects be created now. An undo writes past the API
+  /// servers, so a dry run has to ask the policies, quotas and webhooks.
+  func requireAdmission(of plan: UndoPlan) async throws {
+    let keys = Set(plan.keysForAdmission)
+    guard !keys.isEmpty else { return }
+    let stored = try archive.objects(at: target.then, where: target.concerns).loaded()
+      .filter { keys.contains($0.key) }
+    let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
+    let served = try await kubectl.servedVersions()
+    let way = "\nTo bring it back all the same, add --force"
+    var items: [JSONValue] = []
+    for (object, decoded) in zip(stored, try await decoder.decode(stored)) {
+      guard var item = decoded else {
+        let reason = decoder.whyUnreadable(object)
+        throw Failure("nothing was changed: \(object.key): \(reason)\(way)", .refused)
+      }
+      // Kubernetes refuses these fields in a new object, although it has stored them itself.
+      if object.key.parts.resource == "jobs" { item["spec"]["manualSelector"] = true }
+      if object.key.parts.resource == "pods" { item["spec"]["ephemeralContainers"] = .null }
+      if served.contains(item["apiVersion"].text) { items.append(item) }
+    }
+    guard !items.isEmpty else { return }
+    let list: JSONValue = ["apiVersion": "v1", "kind": "List", "items": .array(items)]
+    let text = String(decoding: try JSONText(encoding: list).bytes, as: UTF8.self)
+    let words = ["create", "--dry-run=server", "--validate=false", "-o", "name", "-f", "-"]
+    do {
+      _ = try await kubectl.run(words, input: text, limit: ProgramOptions.longTimeout.limit)
+    } catch let error as Failure {
+      throw Failure(error.message + way, error.exitCode)
+    }
   }
 
   /// Reads the owners of deleted Secrets, and finds those that API servers could not read any more.

@@ -48,6 +48,14 @@ struct UndoTests {
     #expect(alone.keys.map(\.parts.name) == ["web", "a", "owned"])
   }
 
+  @Test("Kubernetes is asked about all objects whose namespace exists")
+  func admission() throws {
+    #expect(try plan().keysForAdmission.map(\.parts.name) == ["shop", "pvc-1"])
+    let content = try plan(now: ["namespaces/shop": object("shop")])
+    #expect(content.keysForAdmission == content.keys.filter { $0 != key("ipaddresses/10.96.0.5") })
+    #expect(content.keysForAdmission.count == 6)
+  }
+
   @Test("What belongs to a pod that its controller replaces is not missed, except for a claim")
   func belongingsOfPods() throws {
     func add(to facts: inout UndoPlan.Facts) {

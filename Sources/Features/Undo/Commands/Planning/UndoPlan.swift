@@ -165,6 +165,14 @@ package struct UndoPlan: Sendable {
     keys.filter { $0.helmRecord != nil && facts.then[$0]??.isUninstalling == true }
   }
 
+  /// The objects about which an API server can be asked beforehand. It admits nothing whose
+  /// namespace or definition is missing.
+  var keysForAdmission: [ObjectKey] {
+    keys.filter {
+      $0.parts.resource != "ipaddresses" && !Self.holders(of: $0).contains(where: planned.contains)
+    }
+  }
+
   /// The namespace and the definition that an object cannot be without.
   private static func holders(of key: ObjectKey) -> [ObjectKey] {
     let parts = key.parts
