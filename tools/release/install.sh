@@ -11,6 +11,8 @@ key='@KEY@'
 keyring=/etc/apt/keyrings/muster.gpg
 sources=/etc/apt/sources.list.d/muster.sources
 unpacked_program=/usr/local/bin/muster
+# With this or apt's keyring, muster upgrade verifies files.
+unpacked_keyring=/usr/local/etc/muster.gpg
 
 usage() {
   cat <<END
@@ -113,6 +115,7 @@ install_archive() {
   tar -xzf "$archive" bin/muster
   bin/muster version >/dev/null ||
     fail "muster does not start here: it needs glibc 2.34 and libstdc++ 11, or later. Nothing was installed."
+  install -D -m 644 muster.gpg $unpacked_keyring
   # The program comes last, so that the next run completes an interrupted one.
   tar -C /usr/local -xzf "$archive" --exclude bin/muster
   sync bin/muster

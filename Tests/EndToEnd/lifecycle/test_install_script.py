@@ -71,6 +71,8 @@ def test_the_line_installs_the_newest_release(machine: Enclosure, method: str) -
     assert machine.shell(f"setpriv --reuid 65534 {prefix}/bin/muster version") == f"muster {NEW}\n"
     assert machine.shell(f"cat {prefix}/lib/systemd/system/muster.service") == f"# {NEW} for {architecture()}\n"
     assert "install" not in machine.shell("ls /usr/local/*/ || true")
+    keyring = "/etc/apt/keyrings/muster.gpg" if method == "apt" else "/usr/local/etc/muster.gpg"
+    machine.shell(f"curl -fsS {ADDRESS}/packages/muster.gpg | cmp - {keyring}")
 
 
 @both_methods

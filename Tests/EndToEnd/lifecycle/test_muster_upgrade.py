@@ -151,8 +151,10 @@ def test_repository_and_tar_file(package: Path, tmp_path: Path) -> None:
     worker.shell(f"{FIND_LIBRARIES}; tar -C /usr/local -xzf /shared/patched/*.tar.gz; systemctl daemon-reload")
     cluster.join(worker)
     files = share(package, "later", version)
-    refused("the worker's file is named", server, f"muster upgrade {files}/*.deb", f"muster-{version}-linux-")
-    cluster.type(server, f"muster upgrade {files}/*")
+    refused("a file needs its signature", server, f"muster upgrade {files}/*", "SHA256SUMS-", "add --unsigned")
+    unsigned = f"muster upgrade --unsigned {files}"
+    refused("the worker's file is named", server, f"{unsigned}/*.deb", f"muster-{version}-linux-")
+    cluster.type(server, f"{unsigned}/*")
     expect_installed(server, version)
     expect_version(worker, version)
     require("the worker has the program", f"muster {version}" in worker.shell("/usr/local/bin/muster version"))

@@ -30,6 +30,7 @@ struct MusterUpgrade {
 
   let agent: LocalAgent
   let options: RolloutOptions
+  let takesUnsigned: Bool
   let checkAndBackUp: (RolloutPlan) async throws -> Void
 
   func run(from source: Source) async throws {
@@ -39,7 +40,7 @@ struct MusterUpgrade {
       throw Failure("this node is no server; run the command on one", .refused)
     }
     switch source {
-    case .files(let paths): try await install(paths)
+    case .files(let paths): try await install(paths, verifying: !takesUnsigned)
     case .repository(let version):
       let folder = agent.directory.upgrade + "-download"
       try agent.directory.removeTree(folder)
@@ -70,10 +71,10 @@ struct MusterUpgrade {
           + joinedList(Set(versions).sorted(), "and"), .refused)
     }
     Terminal.note("downloading muster \(version)")
-    try await install(try await repository.download(version))
+    try await install(try await repository.download(version), verifying: false)
   }
 
-  private func install(_ paths: [String]) async throws {
+  private func install(_ paths: [String], verifying: Bool) async throws {
     var files: [PackageFile] = []
     for path in paths { files.append(try await PackageFile(at: path)) }
     let versions = Set(files.map(\.version)).sorted()
@@ -82,6 +83,7 @@ struct MusterUpgrade {
         "the files have muster \(joinedList(versions, "and")). Name those of one release", .usage)
     }
     guard try await isNeeded(version) else { return }
+    if verifying { try await verify(files) }
 
     let store = TarballStore(agent.directory)
     var plan = RolloutPlan(.install)
@@ -100,6 +102,13 @@ struct MusterUpgrade {
     plan.release?.packages = packages
     let request = RolloutRequest(.begin(plan, isDryRun: false), reason: options.reason)
     try await agent.followUpgrade(to: version, beginningWith: request)
+  }
+
+  private func verify(_ files: [PackageFile]) async throws {
+    guard let key = try await ReleaseKey.installed() else {
+      return Terminal.note("note: no signature is checked, since this machine has no key of muster")
+    }
+    for file in files { try await key.verify(file) }
   }
 
   /// Returns whether a rollout has to begin. Otherwise it follows the open one, or says so.

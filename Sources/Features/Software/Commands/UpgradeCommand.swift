@@ -43,6 +43,8 @@ struct UpgradeCommand: AsyncParsableCommand {
   var backup: String?
   @Flag(help: "Take no backup.")
   var noBackup = false
+  @Flag(help: "Take packages of muster that its key has not signed, like those of your own build.")
+  var unsigned = false
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
   @OptionGroup var emptyDirs: EmptyDirOption
@@ -67,8 +69,9 @@ struct UpgradeCommand: AsyncParsableCommand {
 
   func run() async throws {
     guard let origin = MusterUpgrade.Source(targets) else { return try await upgradeKubernetes() }
-    try await MusterUpgrade(agent: agent, options: options, checkAndBackUp: checkAndBackUp)
-      .run(from: origin)
+    try await MusterUpgrade(
+      agent: agent, options: options, takesUnsigned: unsigned, checkAndBackUp: checkAndBackUp
+    ).run(from: origin)
   }
 
   private func upgradeKubernetes() async throws {
