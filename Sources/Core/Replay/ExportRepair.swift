@@ -18,8 +18,16 @@ package struct ExportDamage: Hashable, Sendable {
 }
 
 struct ExportRepair {
-  private let data: [UInt8]
-  private var findings: [String]
+  private let file: FileBytes
+  private var window: FileWindow
+  private var findings: [String] = []
+  /// The proven entries. Only those that had to be restored are in memory.
+  private var frames: [FileBytes.Piece] = []
+
+  private init(_ file: FileBytes) {
+    self.file = file
+    window = FileWindow(file)
+  }
 
   /// Whether a file with these first bytes may be an exported history.
   static func isExport(_ head: [UInt8]) -> Bool {
@@ -28,32 +36,32 @@ struct ExportRepair {
   }
 
   /// Returns a valid file with everything that can be proven; nil if nothing can.
-  static func repair(_ data: [UInt8], name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
-    var repair = ExportRepair(data: data, findings: [])
-    return repair.result(name)
+  static func repair(_ file: FileBytes) throws -> (file: FileBytes, damage: ExportDamage)? {
+    var repair = ExportRepair(file)
+    return try repair.result()
   }
 
-  private mutating func result(_ name: String) -> (bytes: [UInt8], damage: ExportDamage)? {
-    guard var (header, offset, isProven) = header() else { return nil }
+  private mutating func result() throws -> (file: FileBytes, damage: ExportDamage)? {
+    guard var (header, offset, isProven) = try header() else { return nil }
     var hash = header.baseHash
     var next = header.first
-    var frames: [UInt8] = []
-    var entries: [Entry] = []
-    while next <= header.last, let (value, end) = entry(at: offset, next, after: hash),
+    var cluster: ClusterID?
+    while next <= header.last, let (value, end) = try entry(at: offset, next, after: hash),
       let found = try? EntryLayout.whole.decode(value.span, at: next, after: hash)
     {
-      frames += ExportFraming.bigEndian(UInt32(value.count)) + ExportFraming.bigEndian(next) + value
-      if !isProven { entries.append(found.entry) }
+      let frame = ExportFraming.bigEndian(UInt32(value.count)) + ExportFraming.bigEndian(next)
+      try keep(frame + value, foundAt: offset..<end)
+      cluster = Self.cluster(begunBy: found.entry) ?? cluster
       hash = found.hash
       offset = end
       next = next + 1
     }
     guard next > header.first else { return nil }
     let lost = next <= header.last ? next...header.last : nil
-    if lost == nil { checkEnd(header, hash, offset, &isProven) }
-    if !isProven, let cluster = Self.cluster(of: entries) { header.cluster = cluster }
+    if lost == nil { try checkEnd(header, hash, offset, &isProven) }
+    if !isProven, header.first == 1, let cluster { header.cluster = cluster }
     header.last = next - 1
-    var text = "\(name) is damaged: \(findings.joined(separator: "; ")). "
+    var text = "\(file.name) is damaged: \(findings.joined(separator: "; ")). "
     if let lost {
       text +=
         lost.count == 1
@@ -63,32 +71,42 @@ struct ExportRepair {
     } else {
       text += "No event is lost"
     }
-    let bytes = Array(header.text.utf8) + frames + ExportFraming.trailer(header, hash)
-    return (bytes, ExportDamage(text: text, lost: lost))
+    let pieces: [FileBytes.Piece] =
+      [.bytes(Array(header.text.utf8))] + frames + [.bytes(ExportFraming.trailer(header, hash))]
+    return (FileBytes(pieces, of: file), ExportDamage(text: text, lost: lost))
   }
 
-  /// Returns the cluster that the events name; nil if they do not begin with the first one.
-  private static func cluster(of entries: [Entry]) -> ClusterID? {
-    guard entries.first?.index == 1 else { return nil }
-    var cluster: ClusterID?
-    for entry in entries where entry.kind == .change {
-      switch try? EventHistory.event(entry).envelope.event {
-      case .clusterFormed(let formed)?: cluster = formed.cluster
-      case .clusterImported(let imported)?: cluster = imported.cluster
-      default: break
-      }
+  /// Adds a proven entry: as its place in the file, if it is intact there.
+  private mutating func keep(_ frame: [UInt8], foundAt place: Range<Int>) throws {
+    guard try window.bytes(at: place.lowerBound, size: place.count) == frame[...] else {
+      return frames.append(.bytes(frame))
     }
-    return cluster
+    if case .range(let last)? = frames.last {
+      frames[frames.count - 1] = .range(last.lowerBound..<place.upperBound)
+    } else {
+      frames.append(.range(place))
+    }
+  }
+
+  /// Returns the cluster that begins with an entry; nil if none does.
+  private static func cluster(begunBy entry: Entry) -> ClusterID? {
+    guard entry.kind == .change else { return nil }
+    switch try? EventHistory.event(entry).envelope.event {
+    case .clusterFormed(let formed)?: return formed.cluster
+    case .clusterImported(let imported)?: return imported.cluster
+    default: return nil
+    }
   }
 
   // MARK: The header and the end
 
   /// Returns the header, the offset of the first entry, and whether the seal proves the header.
-  private mutating func header() -> (ExportHeader, Int, Bool)? {
-    let end = data.prefix(4096).firstRange(of: [10, 10])?.upperBound
+  private mutating func header() throws -> (ExportHeader, Int, Bool)? {
+    let data = try file.read(at: 0, size: 4096)
+    let end = data.firstRange(of: [10, 10])?.upperBound
     let parsed = end.flatMap { end in ExportHeader.parse(Array(data[..<end])).map { ($0, end) } }
     for start in parsed.map({ [$0.1] }) ?? Array(150..<max(150, min(600, data.count))) {
-      guard let (last, seal) = skim(from: start) else { continue }
+      guard let (last, seal) = try skim(from: start) else { continue }
       let text = Array(data[..<start])
       func isProven(_ text: [UInt8]) -> Bool { ExportFraming.seal(text, last) == seal }
       // A proven header that cannot be parsed is a newer version's.
@@ -102,17 +120,17 @@ struct ExportRepair {
   }
 
   /// Skips the entries without proving them. Returns the last entry's hash and the seal.
-  private func skim(from start: Int) -> (ChainHash, [UInt8])? {
+  private mutating func skim(from start: Int) throws -> (ChainHash, [UInt8])? {
     var offset = start
     var last = start
-    while let size = number(at: offset, bytes: 4) {
+    while let size = try window.number(at: offset, size: 4) {
       if size == UInt64(ExportFraming.end) {
-        guard last > start, data.count >= offset + 36,
-          let hash = ChainHash(bytes: Array(data[last..<last + 32]))
+        guard last > start, let seal = try window.bytes(at: offset + 4, size: 32),
+          let hash = ChainHash(bytes: try file.read(at: last, size: 32))
         else { return nil }
-        return (hash, Array(data[offset + 4..<offset + 36]))
+        return (hash, Array(seal))
       }
-      guard size >= 45, size < UInt64(data.count - offset) else { return nil }
+      guard size >= 45, size < UInt64(file.count - offset) else { return nil }
       last = offset + 12
       offset = last + Int(size)
     }
@@ -122,15 +140,16 @@ struct ExportRepair {
   /// Checks the bytes after the last entry.
   private mutating func checkEnd(
     _ header: ExportHeader, _ hash: ChainHash, _ offset: Int, _ isProven: inout Bool
-  ) {
+  ) throws {
     let end = ExportFraming.trailer(header, hash)
-    let found = data[offset...]
+    let found = try file.read(at: offset, size: end.count)
+    let surplus = file.count - offset - end.count
     let fitting = zip(end, found).count { $0 == $1 }
     // So many equal bytes are no coincidence.
     isProven = isProven || fitting >= 20
     if fitting == end.count {
-      if found.count > end.count {
-        findings.append("\(counted(found.count - end.count, "byte", "bytes")) too many at its end")
+      if surplus > 0 {
+        findings.append("\(counted(surplus, "byte", "bytes")) too many at its end")
       }
     } else if found.count < end.count {
       findings.append(
@@ -142,40 +161,35 @@ struct ExportRepair {
 
   // MARK: Entries
 
-  private func number(at offset: Int, bytes count: Int) -> UInt64? {
-    guard offset >= 0, offset + count <= data.count else { return nil }
-    return data[offset..<offset + count].reduce(0) { $0 << 8 | UInt64($1) }
-  }
-
   /// Returns the original value at an index, and the offset of the next entry.
   private mutating func entry(
     at offset: Int, _ index: UInt64, after hash: ChainHash
-  ) -> (value: [UInt8], end: Int)? {
+  ) throws -> (value: [UInt8], end: Int)? {
     func sound(_ value: [UInt8]) -> [UInt8]? {
       EntryLayout.whole.validHash(of: value.span, at: index, after: hash) == nil ? nil : value
     }
-    let declared = number(at: offset, bytes: 4).flatMap { size -> Int? in
-      let room = data.count - offset - 12
-      return room >= 0 && size <= UInt64(room) ? offset + 12 + Int(size) : nil
-    }
-    if let end = declared, let value = sound(Array(data[(offset + 12)..<end])) {
-      if number(at: offset + 4, bytes: 8) != index {
+    if let size = try window.number(at: offset, size: 4),
+      let bytes = try window.bytes(at: offset + 12, size: Int(size)),
+      let value = sound(Array(bytes))
+    {
+      if try window.number(at: offset + 4, size: 8) != index {
         findings.append("a byte before event \(index) was wrong")
       }
-      return (value, end)
+      return (value, offset + 12 + value.count)
     }
-    let ends = ends(after: offset, index)
+    let data = try file.read(at: offset, size: 1 << 20)
+    let ends = Self.ends(in: data, index)
     for end in ends {
-      for begin in [12, 11, 13] where offset + begin < end {
-        guard let value = sound(Array(data[(offset + begin)..<end])) else { continue }
+      for begin in [12, 11, 13] {
+        guard let value = sound(Array(data[begin..<end])) else { continue }
         findings.append("a byte before event \(index) was wrong")
-        return (value, end)
+        return (value, offset + end)
       }
     }
-    for end in ends where end > offset + 12 {
-      guard let value = Self.firstOneByteFix(data[(offset + 12)..<end], sound) else { continue }
+    for end in ends {
+      guard let value = Self.firstOneByteFix(data[12..<end], sound) else { continue }
       findings.append("a byte of event \(index) was wrong and was restored")
-      return (value, end)
+      return (value, offset + end)
     }
     findings.append(
       ends.isEmpty ? "it ends in event \(index)" : "event \(index) is not as it was written")
@@ -183,15 +197,16 @@ struct ExportRepair {
   }
 
   /// Returns the offsets at which the next entry, or the end of the file, may begin.
-  private func ends(after offset: Int, _ index: UInt64) -> [Int] {
+  /// - Parameter data: the bytes from the entry with that index on.
+  private static func ends(in data: [UInt8], _ index: UInt64) -> [Int] {
     let next = ExportFraming.bigEndian(index + 1)
     var ends: [Int] = []
-    let limit = min(data.count, offset + (1 << 20))
-    var place = offset + 12 + 40
-    while place + 12 <= limit, ends.count < 4 {
+    let trailer = ExportFraming.bigEndian(ExportFraming.end)
+    var place = 12 + 40
+    while place + 12 <= data.count, ends.count < 4 {
       let isNext =
         data[place + 11] == next[7] && data[(place + 4)..<(place + 12)].elementsEqual(next)
-      let isEnd = data[place] == 0xff && number(at: place, bytes: 4) == UInt64(ExportFraming.end)
+      let isEnd = data[place] == 0xff && data[place...].starts(with: trailer)
       if isNext || isEnd { ends.append(place) }
       place += 1
     }

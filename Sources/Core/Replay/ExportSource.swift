@@ -15,6 +15,8 @@ package struct ExportSource: HistorySource {
   private let file: FileBytes
   /// The offset of every 256th entry, and the chain hash before it.
   private let seekPoints: [SeekPoint]
+  /// States in the order of the log; none unless `keepStates` has run.
+  private var states: [Cluster] = []
   private static let spacing: UInt64 = 256
 
   private typealias SeekPoint = (offset: Int, hash: ChainHash)
@@ -56,9 +58,9 @@ package struct ExportSource: HistorySource {
       try self.init(whole: file, damage: nil)
     } catch let error as HistoryQueryError where error.exitCode == .damaged {
       guard ExportRepair.isExport(try file.read(at: 0, size: 64)),
-        let repaired = ExportRepair.repair(try file.read(at: 0, size: file.count), name: file.name)
+        let repaired = try ExportRepair.repair(file)
       else { throw error }
-      try self.init(whole: FileBytes(repaired.bytes, name: file.name), damage: repaired.damage)
+      try self.init(whole: repaired.file, damage: repaired.damage)
     }
   }
 
@@ -121,25 +123,25 @@ package struct ExportSource: HistorySource {
   /// Reads one entry after the other and proves each, even after opening: the file may have
   /// changed.
   private struct EntryIterator {
-    private let file: FileBytes
+    private var window: FileWindow
     private(set) var offset: Int
     private(set) var hash: ChainHash
     /// The index of the next entry.
     private(set) var next: UInt64
-    private var piece: [UInt8] = []
-    private var start = 0
 
     init(_ file: FileBytes, _ mark: SeekPoint, _ next: UInt64) {
-      self.file = file
+      window = FileWindow(file)
       (offset, hash) = mark
       self.next = next
     }
 
     mutating func step() throws -> Entry {
-      guard let head = try take(12) else { throw damageError("the file ends there") }
+      guard let head = try window.bytes(at: offset, size: 12) else {
+        throw damageError("the file ends there")
+      }
       let size = head.prefix(4).reduce(0) { $0 << 8 | Int($1) }
       let index = head.dropFirst(4).reduce(0) { $0 << 8 | UInt64($1) }
-      guard index == next, let value = try take(size, after: 12) else {
+      guard index == next, let value = try window.bytes(at: offset + 12, size: size) else {
         throw damageError("the file ends or was changed there")
       }
       do throws(EntryLayout.CorruptEntry) {
@@ -154,21 +156,9 @@ package struct ExportSource: HistorySource {
       }
     }
 
-    /// Returns `size` bytes, `after` bytes behind `offset`; nil if the file is shorter.
-    private mutating func take(_ size: Int, after: Int = 0) throws -> ArraySlice<UInt8>? {
-      let from = offset + after
-      guard size <= file.count - from else { return nil }
-      if from < start || from + size > start + piece.count {
-        piece = try file.read(at: from, size: max(size, 1 << 18))
-        start = from
-      }
-      guard from - start + size <= piece.count else { return nil }
-      return piece[from - start..<from - start + size]
-    }
-
     private func damageError(_ why: String) -> HistoryQueryError {
       HistoryQueryError(
-        "\(file.name) is damaged at index \(next): \(why). Export it again", .damaged)
+        "\(window.file.name) is damaged at index \(next): \(why). Export it again", .damaged)
     }
   }
 
@@ -198,7 +188,27 @@ package struct ExportSource: HistorySource {
   }
 
   package var baseTerm: UInt64 { header.baseTerm }
-  package func storedStateIndex(atOrBefore index: UInt64) throws -> UInt64? { nil }
-  package func checkpoint(atOrBefore index: UInt64) throws -> Cluster? { nil }
+
+  package func storedStateIndex(atOrBefore index: UInt64) throws -> UInt64? {
+    try checkpoint(atOrBefore: index)?.lastIndex
+  }
+
+  package func checkpoint(atOrBefore index: UInt64) throws -> Cluster? {
+    states.last { $0.lastIndex <= index }
+  }
+
   package func newestState() throws -> Cluster? { nil }
+
+  /// Folds the history once and keeps some states, so that each later question need not fold it.
+  /// Most questions are about the end, so the states lie the closer, the nearer that is.
+  mutating func keepStates() throws {
+    guard firstIndex == 1 else { return }
+    let history = EventHistory(self)
+    var state = try history.state(at: 0)
+    while state.lastIndex < lastIndex {
+      let step = max(StoredStates.spacing / 2, (lastIndex - state.lastIndex) / 4)
+      try history.fold(&state, through: state.lastIndex + step)
+      states.append(state)
+    }
+  }
 }

@@ -111,9 +111,10 @@ package struct SupportBundle: Sendable {
   private mutating func describe(_ history: EventHistory, _ redaction: Redaction?) throws {
     var export: [UInt8] = []
     try history.export(redaction: redaction) { export += $0 }
-    let source = try ExportSource(export, name: "history.muster")
-    let shown = EventHistory(source)
+    var source = try ExportSource(export, name: "history.muster")
     add("history.muster", "all events, for muster ... --file", export)
+    try source.keepStates()
+    let shown = EventHistory(source)
     var events = EventText(isJSON: false).header ?? ""
     var reader = EventReader()
     try reader.lines(EventFilter(), of: shown, limit: 10_000) {

@@ -234,6 +234,26 @@ import Testing
     #expect(source.damage?.text.contains("event 10 is not as it was written") == true)
   }
 
+  @Test("A damaged file is not read whole, and an endless input is refused")
+  func huge() throws {
+    let history = try HistoryBuilder.sample().history
+    try withTemporaryDirectory { directory in
+      let url = directory.appending(path: "file")
+      var bytes = try history.bytes()
+      var kept: [UInt8] = []
+      try history.export(1...history.head - 1) { kept += $0 }
+      // The last entry claims almost 4 GiB. The rest of the file takes no space on the disk.
+      bytes[kept.count - 36] = 0xff
+      try Data(bytes.prefix(kept.count)).write(to: url)
+      try #require(truncate(url.path, 1 << 40) == 0)
+      let source = try ExportSource(path: url.path)
+      #expect(source.damage?.lost == history.head...history.head)
+      #expect(try EventHistory(source).bytes() == kept)
+    }
+    let error = #expect(throws: HistoryQueryError.self) { try ExportSource(path: "/dev/zero") }
+    #expect(error?.description.contains("more than 256 MiB") == true)
+  }
+
   @Test("A redacted file folds to the same roles, without any address or reason in it")
   func redacted() throws {
     let story = try HistoryBuilder.sample()
