@@ -11,7 +11,6 @@ extension AgentSettings {
     options.isForbiddenUnready = kubernetes != nil
     if kubernetes != nil {
       options.checkInterval = .seconds(1)
-      options.keepsCheckConnections = true
       options.readinessPage = ProxyOptions.ownReadinessPage
     }
     return options

@@ -94,7 +94,8 @@ import Testing
         watcher.writeAndFlush(ByteBuffer(string: "."), promise: nil)
       }
       let reasons = reasons.withLock { $0 }
-      let head = "HTTP/1.1 \(reasons.isEmpty ? 200 : 500) X\r\nContent-Type: text/plain\r\n\r\n"
+      let status = reasons.isEmpty ? "200 X\r\nContent-Length: 2" : "500 X"
+      let head = "HTTP/1.1 \(status)\r\nContent-Type: text/plain\r\n\r\n"
       let body =
         reasons.map { "[-]\($0) failed: reason withheld\n" }.joined() + "readyz check failed"
       for part in reasons.isEmpty ? [head + "ok"] : [head, body] {
@@ -148,7 +149,6 @@ import Testing
     var options = ProxyOptions()
     options.checkInterval = .milliseconds(10)
     options.checkTimeout = .seconds(60)
-    options.keepsCheckConnections = true
     options.connectTimeout = .seconds(60)
     let notices = Recorder<ProxyNotice>()
     let proxy = TCPProxy(
@@ -170,7 +170,6 @@ import Testing
     var options = ProxyOptions()
     options.checkTimeout = .seconds(60)
     options.connectTimeout = .seconds(60)
-    options.keepsCheckConnections = true
     let shared = ProxyShared(options: options, seed: 1, clock: loops.next()) { _ in }
     let backend = shared.table.withLock { table in
       _ = table.setList([address])

@@ -18,17 +18,14 @@ final class HealthCheckHandler: ChannelInboundHandler {
   private var promise: EventLoopPromise<HealthCheckResponse>?
   /// The request to send; nil if the handshake is enough.
   private let request: String?
-  /// Whether the connection stays open after a good answer.
-  private let isKept: Bool
   private var received: [UInt8] = []
   private var isSecure = false
   private var isReused = false
   private static let limit = 16 << 10
 
-  init(_ promise: EventLoopPromise<HealthCheckResponse>, request: String?, isKept: Bool) {
+  init(_ promise: EventLoopPromise<HealthCheckResponse>, request: String?) {
     self.promise = promise
     self.request = request
-    self.isKept = isKept
   }
 
   /// Begins another check on the same connection.
@@ -57,13 +54,16 @@ final class HealthCheckHandler: ChannelInboundHandler {
     received += unwrapInboundIn(data).readableBytesView.prefix(Self.limit)
     guard received.count >= 12 || received.contains(10) else { return }
     // Any other answer may go on, and would be taken for the next one.
-    if isKept, received.starts(with: "HTTP/1.1 200".utf8),
-      received.suffix(6).elementsEqual("\r\n\r\nok".utf8)
-    {
+    let isGood = received.starts(with: "HTTP/1.1 200".utf8)
+    if isGood, received.suffix(6).elementsEqual("\r\n\r\nok".utf8) {
       return promise.take()?.succeed(.status(200)) ?? ()
     }
-    // An API server that is not ready lists its reasons in plain text.
     let text = String(decoding: received, as: UTF8.self)
+    // The head may arrive before the `ok`.
+    if isGood, text.hasSuffix("\r\n\r\n"), text.lowercased().contains("content-length: 2\r\n") {
+      return
+    }
+    // An API server that is not ready lists its reasons in plain text.
     let hasList = text.dropFirst(9).hasPrefix("500") && text.contains("text/plain")
     if hasList, received.count < Self.limit, !text.contains("check failed") { return }
     promise.take()?.succeed(answer)

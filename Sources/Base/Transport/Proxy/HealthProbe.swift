@@ -161,7 +161,7 @@ final class HealthProbe: Sendable {
     }
     promise.futureResult.whenComplete { [self] result in
       deadline.cancel()
-      guard shared.options.keepsCheckConnections, case .success(.status(200)) = result else {
+      guard case .success(.status(200)) = result else {
         return channel.close(promise: nil)
       }
       state.withLock { $0.kept.updateValue(channel, forKey: backend.id) }?.close(promise: nil)
@@ -188,7 +188,6 @@ final class HealthProbe: Sendable {
     let loop = group.next()
     let promise = loop.makePromise(of: HealthCheckResponse.self)
     let timeout = shared.options.checkTimeout
-    let isKept = shared.options.keepsCheckConnections
     let host = backend.name.description
     let (context, token) = state.withLock { state in
       state.anonymousOnly.contains(backend.id)
@@ -203,7 +202,7 @@ final class HealthProbe: Sendable {
           guard kind != .connect, let context else { return }
           try channel.pipeline.syncOperations.addHandlers([
             try NIOSSLClientHandler(context: context, serverHostname: nil),
-            HealthCheckHandler(promise, request: request, isKept: isKept),
+            HealthCheckHandler(promise, request: request),
           ])
         }
       }
@@ -224,7 +223,6 @@ final class HealthProbe: Sendable {
   private func request(to host: String, token: String?) -> String {
     "GET \(shared.options.readinessPage) HTTP/1.1\r\n"
       + "Host: \(host)\r\nUser-Agent: muster-proxy\r\nAccept: */*\r\n"
-      + (token.map { "Authorization: Bearer \($0)\r\n" } ?? "")
-      + (shared.options.keepsCheckConnections ? "\r\n" : "Connection: close\r\n\r\n")
+      + (token.map { "Authorization: Bearer \($0)\r\n" } ?? "") + "\r\n"
   }
 }

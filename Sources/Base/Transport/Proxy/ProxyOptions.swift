@@ -10,7 +10,8 @@ package struct ProxyOptions: Hashable, Sendable {
     case connect
     /// The server completes a TLS handshake; verifying its certificate is up to the clients.
     case handshake
-    /// The server answers `GET /readyz` over TLS, with a status below 500.
+    /// The server answers `GET /readyz` over TLS, with a status below 500. While it answers `ok`,
+    /// it is asked on the same connection, which spares it the handshakes.
     case readyz
   }
 
@@ -28,10 +29,9 @@ package struct ProxyOptions: Hashable, Sendable {
   /// Whether the answer 403 fails a check. An API server that lets everybody read `/readyz` says
   /// it while it starts, and then refuses its clients, too.
   package var isForbiddenUnready: Bool = false
-  /// The time between two checks of a healthy server; others are checked more often.
-  package var checkInterval = TimeAmount.seconds(2)
-  /// Whether a healthy server is asked again on the same connection, which spares it a handshake.
-  package var keepsCheckConnections: Bool = false
+  /// The time between two checks of a healthy server; others are checked more often. With
+  /// `checkTimeout`, it makes the 3 s after which a dead machine is noticed at the latest.
+  package var checkInterval = TimeAmount.milliseconds(1500)
   /// How long one check may take.
   package var checkTimeout = TimeAmount.milliseconds(1500)
   /// How long a server may be silent or unready before all its connections are closed, if another
