@@ -30,8 +30,8 @@ struct UndoSurvey {
 
   /// - Parameter onlyClaims: whether it is for the undo of an edit.
   func plan(onlyClaims: Bool) async throws -> UndoPlan {
-    let then = try archive.objects(at: target.then, where: target.concerns).loaded()
-    let now = try archive.objects(at: target.now, where: target.concerns).loaded()
+    let then = try target.objects(at: target.then, in: archive).loaded()
+    let now = try target.objects(at: target.now, in: archive).loaded()
     var facts = UndoPlan.Facts()
     facts.time = .now
     for object in then { facts.then.updateValue(StoredObject(object.value), forKey: object.key) }
@@ -93,5 +93,24 @@ struct UndoSurvey {
         + "revision:\(target.then.revision) get \(object.key.arguments) -o yaml"
         + " | \(kubectl) create -f -"
     }
+  }
+}
+
+extension UndoTarget {
+  /// Returns the objects that can matter to the plan, by key. For an object in a namespace, it
+  /// reads no block that has only objects of other namespaces, unless they are Services.
+  func objects(at position: ArchivePosition, in archive: ArchiveReader) throws -> [ArchivedChange] {
+    let home = key.parts.resource == "namespaces" ? key.parts.name : key.parts.namespace
+    guard !home.isEmpty else { return try archive.objects(at: position, where: concerns) }
+    let near = try [home, ""].flatMap { namespace in
+      try archive.objects(at: position, with: [.namespace(namespace)]) {
+        $0.parts.namespace == namespace && concerns($0)
+      }
+    }
+    let far = try archive.objects(at: position, with: [.resource("services")]) {
+      let parts = $0.parts
+      return parts.resource == "services" && ![home, ""].contains(parts.namespace)
+    }
+    return (near + far).sorted { $0.change.key < $1.change.key }
   }
 }

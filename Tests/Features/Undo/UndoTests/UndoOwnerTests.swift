@@ -44,6 +44,31 @@ struct UndoOwnerTests {
     return (node, start)
   }
 
+  @Test("The search by words finds all objects that can matter to a plan")
+  func survey() throws {
+    let paths = [
+      "namespaces/shop", "configmaps/shop/a", "services/specs/shop/a", "services/specs/blog/a",
+      "configmaps/blog/a", "clusterroles/a", "services/endpoints/blog/a",
+    ]
+    var store = try Store()
+    let node = try Recorder()
+    try node.addBase(of: store)
+    // Each write gets a block of its own.
+    for (path, value) in paths.map({ ($0, Optional(object($0))) }) + paths.map({ ($0, nil) }) {
+      try store.set(path, value)
+      try node.record(store)
+    }
+    let reader = try node.reader
+    for path in paths.dropLast() {
+      let target = try UndoTarget(key(path), at: nil, of: reader)
+      for position in [target.then, target.now] {
+        let all = try reader.objects(at: position, where: target.concerns).map(\.change.key)
+        #expect(try target.objects(at: position, in: reader).map(\.change.key) == all)
+        #expect(all.contains(key(path)) == (position == target.then))
+      }
+    }
+  }
+
   @Test("Cluster-wide objects come back with their release's namespace, or are named")
   func clusterObjects() throws {
     let whole = try plan(then: [
