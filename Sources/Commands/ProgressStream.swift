@@ -18,7 +18,7 @@ enum ProgressStream {
   static func follow(
     _ route: Route<some Any, ProgressLine>, of client: LocalClient, timeout: Duration,
     lost: String, interrupted: String, progress: (String) -> Void = Terminal.note,
-    unchanged: (String) -> Void = Terminal.noteUnchanged
+    output: (String) -> Void = Terminal.out, unchanged: (String) -> Void = Terminal.noteUnchanged
   ) async throws {
     let interruption = await InterruptSignals()
     let interruptionTask = Task {
@@ -38,9 +38,7 @@ enum ProgressStream {
         let line = try JSON.decode(ProgressLine.self, bytes)
         hasStarted = true
         if let text = line.progress { progress(text) }
-        if let output = line.output {
-          Terminal.out(output.hasSuffix("\n") ? output : output + "\n")
-        }
+        if let text = line.output { output(text.hasSuffix("\n") ? text : text + "\n") }
         held = line.unchanged ?? held
         if line.done == true || line.failed != nil { end = line }
       }

@@ -74,6 +74,19 @@ enum Terminal {
   /// Writes a line of progress or an error to standard error.
   static func note(_ text: String) { write(text + "\n", to: STDERR_FILENO) }
 
+  /// Runs a step that prints nothing. On a terminal, says what the command waits for if the step
+  /// takes long.
+  static func waiting<Result>(for subject: String, _ step: () async throws -> Result) async rethrows
+    -> Result
+  {
+    let notice = Task {
+      try await Task.sleep(for: .milliseconds(1500))
+      if isatty(STDERR_FILENO) == 1 { note("waiting for \(subject)") }
+    }
+    defer { notice.cancel() }
+    return try await step()
+  }
+
   /// Prints the agent's warning, if any, as the last line of a command.
   static func warn() {
     guard let warning = LocalClient.warning else { return }
@@ -126,8 +139,14 @@ enum Terminal {
     return code == .validationFailure ? ExitStatus.usage.rawValue : code.rawValue
   }
 
-  /// Removes control characters: errors quote input, which must not move the cursor.
-  private static func plain(_ text: String) -> String { escapedForDisplay(text, keeping: "\n\t") }
+  /// Removes control characters: errors quote input, which must not move the cursor. Also
+  /// shortens a word that is longer than any name or key, and than any path in use.
+  private static func plain(_ text: String) -> String {
+    let words = text.unicodeScalars.split(separator: " ", omittingEmptySubsequences: false).map {
+      $0.count <= 1024 ? String($0) : "\(String($0.prefix(60)))...\(String($0.suffix(40)))"
+    }
+    return escapedForDisplay(words.joined(separator: " "), keeping: "\n\t")
+  }
 
   /// Collects small results and writes them in large pieces.
   final class BufferedOutput {

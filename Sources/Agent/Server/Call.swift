@@ -2,6 +2,7 @@ import Basics
 import FoundationEssentials
 import Hummingbird
 import Membership
+import NIOCore
 import NodeKit
 import Platform
 
@@ -16,7 +17,17 @@ struct Call<Body: Decodable>: Sendable {
   var query: Query { Query(request) }
 
   var bytes: [UInt8] {
-    get async throws { Array(buffer: try await request.body.collect(upTo: context.maxUploadSize)) }
+    get async throws { try await bytes(upTo: context.maxUploadSize) }
+  }
+
+  /// Returns the bytes of a body that may be larger than usual.
+  func bytes(upTo limit: Int) async throws -> [UInt8] {
+    do {
+      return Array(buffer: try await request.body.collect(upTo: limit))
+    } catch is NIOTooManyBytesError {
+      // That error has the room that was left, and not the limit.
+      throw HTTPError(.contentTooLarge, message: "the request is larger than \(limit) bytes")
+    }
   }
 
   var body: Body {
@@ -25,7 +36,7 @@ struct Call<Body: Decodable>: Sendable {
 
   /// Returns a body that may be larger than usual.
   func body(upTo limit: Int) async throws -> Body {
-    let data = Data(Array(buffer: try await request.body.collect(upTo: limit)))
+    let data = Data(try await bytes(upTo: limit))
     do { return try JSONDecoder().decode(Body.self, from: data) } catch {
       throw Failure("the body is not a \(Body.self): \(error)", .usage)
     }

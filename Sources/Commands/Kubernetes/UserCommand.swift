@@ -54,7 +54,9 @@ struct UserCommand: AsyncParsableCommand {
       let names = namespace.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }
       if !names.isEmpty { request.namespaces = names.map { TypedValue.trimmed($0) } }
       try Terminal.makeOutputPrivate()
-      let user = try await agent.client.call(API.addUser(request), timeout: .seconds(30))
+      let user = try await Terminal.waiting(for: "the cluster to give \(name) the role") {
+        try await agent.client.call(API.addUser(request), timeout: .seconds(30))
+      }
       Terminal.out(user.kubeconfig)
       await PublicKubectl.update(from: agent.directory)
       for warning in user.warnings { Terminal.note("warning: \(warning)") }

@@ -107,11 +107,16 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
       }
       body.arbiter = true
     }
-    if !cancel { try await prepareNode() }
-    try await agent.awaitStart()
+    try await Terminal.waiting(for: "this node's agent to start") {
+      if !cancel { try await prepareNode() }
+      try await agent.awaitStart()
+    }
     let waitLeft = deadline.remaining.wholeSeconds
     body.waitSeconds = waitLeft > 0 ? Double(waitLeft) : nil
     let limit = timeout + .seconds(waitLeft)
+    // The line of success comes after all progress, and only a warning follows it.
+    var success: String?
+    defer { if let success { Terminal.out(success) } }
     try await ProgressStream.follow(
       API.join(body), of: agent.client, timeout: limit,
       lost: "the agent ended while the node was joining. It goes on by itself when it runs again "
@@ -120,8 +125,11 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
         ? "nothing was changed"
         : "the agent goes on joining for up to \(limit.wholeSeconds) s. "
           + "The same join attaches "
-          + "to it, muster join --cancel ends it, and muster status tells what this node is")
-    if !dryRun, !cancel, !arbiter { await warnUnlessPodsWork() }
+          + "to it, muster join --cancel ends it, and muster status tells what this node is",
+      output: { if $0.hasPrefix(LocalJoin.successLine) { success = $0 } else { Terminal.out($0) } })
+    guard !dryRun, !cancel, !arbiter, let warning = await warningAboutPods() else { return }
+    if let line = success.take() { Terminal.out(line) }
+    Terminal.note("warning: \(warning)")
   }
 
   private func awaitServer(_ text: String, until deadline: Deadline) async throws -> JoinString {
@@ -151,12 +159,12 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   }
 
   /// The node has joined, so nothing here changes the exit code.
-  private func warnUnlessPodsWork() async {
+  private func warningAboutPods() async -> String? {
     do {
       let why = try await ProbeWait(agent: agent, limit: timeout).obstacle()
-      if let why { Terminal.note("warning: the node has joined, but \(why)") }
+      return why.map { "the node has joined, but \($0)" }
     } catch {
-      Terminal.note("warning: it is not known whether pods work here: \(error)")
+      return "it is not known whether pods work here: \(error)"
     }
   }
 
@@ -198,7 +206,8 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   /// a line that cannot begin one is an error at once.
   private static func read() throws -> String {
     var text = ""
-    while let line = readLine() {
+    var room = inputLimit
+    while let line = try nextLine(within: &room) {
       text += line + "\n"
       if (try? JoinString(parsing: text)) != nil { break }
       if isatty(STDIN_FILENO) == 1 {
@@ -210,5 +219,27 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
       throw Failure("standard input has no connection string", .usage)
     }
     return text
+  }
+
+  /// A string with the whole output of `add-node` around it is far shorter.
+  private static let inputLimit = 4096
+
+  /// Returns the next line of standard input; nil at its end.
+  /// - Parameter room: how many bytes may still be read.
+  private static func nextLine(within room: inout Int) throws -> String? {
+    var line: [UInt8] = []
+    while let byte = UInt8(exactly: getchar()) {
+      room -= 1
+      guard room >= 0 else {
+        throw Failure(
+          "standard input has no connection string in its first \(inputLimit) bytes", .usage)
+      }
+      if byte == UInt8(ascii: "\n") {
+        return String(
+          decoding: line.dropLast(line.last == UInt8(ascii: "\r") ? 1 : 0), as: UTF8.self)
+      }
+      line.append(byte)
+    }
+    return line.isEmpty ? nil : String(decoding: line, as: UTF8.self)
   }
 }

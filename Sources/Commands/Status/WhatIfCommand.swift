@@ -41,6 +41,35 @@ struct WhatIfCommand: AsyncParsableCommand {
         + (past.doubt.map { " (at best: \($0))" } ?? ""))
   }
 
+  /// Returns what happens to the volumes of the lost nodes. It asks about several nodes at once.
+  private static func volumeSteps(of finding: WhatIf, _ reader: HistoryReader) async -> [String] {
+    await withTaskGroup(of: (Int, [String]).self) { group in
+      var steps = [[String]](repeating: [], count: finding.lostNodes.count)
+      for (place, node) in finding.lostNodes.enumerated() {
+        // The client has eight connections, and a request that waits for one uses up its time.
+        if place >= 8, let (done, found) = await group.next() { steps[done] = found }
+        group.addTask { (place, await volumeSteps(on: node, of: finding, reader)) }
+      }
+      for await (done, found) in group { steps[done] = found }
+      return steps.flatMap(\.self)
+    }
+  }
+
+  private static func volumeSteps(on node: String, of finding: WhatIf, _ reader: HistoryReader)
+    async -> [String]
+  {
+    var steps: [String] = []
+    do {
+      let claims = try await reader.claims(on: node)
+      if !claims.isEmpty { steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
+    } catch {
+      steps.append("WARNING: the agent does not say whether \(node) has volumes: \(error)")
+    }
+    guard let stake = await reader.stake(on: node) else { return steps }
+    let isVoid = finding.losesQuorum && stake.contains("muster restores")
+    return steps + [isVoid ? "\(stake), but only once there is a quorum again" : stake]
+  }
+
   /// Simulates the change on what the running agent observes, or on what is recorded for a chosen
   /// moment.
   func run() async throws {
@@ -55,17 +84,7 @@ struct WhatIfCommand: AsyncParsableCommand {
       } else {
         try await simulate(change, onPast: state, reader)
       }
-    for node in finding.lostNodes where moment.at == nil {
-      var claims: [String] = []
-      do { claims = try await reader.claims(on: node) } catch {
-        finding.steps.append(
-          "WARNING: the agent does not say whether \(node) has volumes: \(error)")
-      }
-      if !claims.isEmpty { finding.steps.append(WhatIf.warning(of: shortList(claims), on: node)) }
-      guard let stake = await reader.stake(on: node) else { continue }
-      let isVoid = finding.losesQuorum && stake.contains("muster restores")
-      finding.steps.append(isVoid ? "\(stake), but only once there is a quorum again" : stake)
-    }
+    if moment.at == nil { finding.steps += await Self.volumeSteps(of: finding, reader) }
     if moment.at == nil, let (verb, nodes) = change.drains {
       for node in nodes {
         finding.steps += await reader.drainWarnings(verb, of: node).map { "note: \($0)" }

@@ -49,10 +49,11 @@ package enum WhatIfChange: Hashable, Sendable {
       let count = names.count == 2 ? Int(names[0]) : 1
       let word = names[names.count - 1]
       let isWorker = ["worker", "workers"].contains(word)
-      guard let count, (1...100).contains(count),
+      guard let count, count >= 1,
         isWorker
           || ["voter", "voters", "control-plane", "node", "nodes"].contains(word)
       else { throw Self.usageError }
+      guard count <= 100 else { throw HistoryQueryError("what-if join takes at most 100 nodes") }
       self = .join(count: count, role: isWorker ? .worker : .controlPlane)
     default: throw Self.usageError
     }

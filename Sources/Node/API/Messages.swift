@@ -175,6 +175,9 @@ package struct Appended: Codable, Sendable {
 
 /// `POST /v1/node/join` on the local socket.
 package struct LocalJoin: Codable, Sendable {
+  /// The output of a join that has succeeded, in MicroK8s's words.
+  package static let successLine: String = "Successfully joined the cluster."
+
   package var connection: String
   package var worker: Bool
   /// Whether to join as an arbiter; nil from earlier versions.

@@ -122,6 +122,8 @@ extension Program {
 
         let node = try await sandbox.startNode("n2")
         let string = try await cluster.invitation()
+        let flood = try await node.run("join", "-", input: String(repeating: "y\n", count: 5000))
+        #expect(flood.code == 2 && flood.err.contains("in its first 4096 bytes"), "\(flood)")
         try await node.succeed("join", "-", input: string + "\n")
         let again = try await node.run("join", string)
         #expect(again.code == 0, "\(again)")

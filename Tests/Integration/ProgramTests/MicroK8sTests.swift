@@ -268,7 +268,7 @@ extension Program {
           (join, body(port: "\"0\""), 400, "1 to 65535"),
           (join, body(port: "\"65536\""), 400, "1 to 65535"),
           (join, body(port: "\"x\""), 400, "1 to 65535"),
-          (join, body(token: "\"\(long)\""), 413, "larger than"),
+          (join, body(token: "\"\(long)\""), 413, "larger than 65536 bytes"),
           (join, body(token: "\"00000000000000000000000000000000\""), 500, "Invalid token"),
           (join, body(token: "\"\""), 500, "Invalid token"),
           (join, body(host: "\"\""), 400, "has no hostname"),

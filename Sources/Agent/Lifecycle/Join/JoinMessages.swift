@@ -114,7 +114,7 @@ enum JoinMessages {
     progress: "note: local (hostpath) volumes stay on their node")
   static let kubernetesStarts = ProgressLine(
     progress: "Kubernetes is starting; muster status shows when it is ready")
-  static let success = ProgressLine(output: "Successfully joined the cluster.")
+  static let success = ProgressLine(output: LocalJoin.successLine)
 
   static func contacting(_ connection: JoinString) -> ProgressLine {
     ProgressLine(output: "Contacting cluster at \(connection.host)")

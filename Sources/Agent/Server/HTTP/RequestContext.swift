@@ -87,10 +87,6 @@ enum AgentResponse {
       switch error {
       case let error as HTTPError:
         APIError(error.body ?? "\(error.status)", code: .http, .usage)
-      case let error as NIOTooManyBytesError:
-        APIError(
-          "the request is larger than \(error.maxBytes.map(String.init) ?? "that") bytes",
-          code: .http, .usage)
       default: APIError(describing: error)
       }
     let status: HTTPResponse.Status =

@@ -45,8 +45,8 @@ extension Routes {
         try worker.follow(try await call.body, from: call.key)
       },
       perform(API.keepBackupKey) { call in
-        let body = try await call.request.body.collect(upTo: BackupKeyFiles.sizeLimit)
-        try TakeoverOperation(agent).keep(backupKey: Array(buffer: body), of: call.member.name)
+        let body = try await call.bytes(upTo: BackupKeyFiles.sizeLimit)
+        try TakeoverOperation(agent).keep(backupKey: body, of: call.member.name)
       },
       answer(API.takeOver) { call in
         try await TakeoverOperation(agent).takeOver(

@@ -21,8 +21,8 @@ extension Routes {
         return AgentResponse.bytes(bytes, type: "application/octet-stream")
       },
       answer(API.storeSettingFile) { call in
-        let body = try await call.request.body.collect(upTo: SettingKey.fileLimit)
-        return try SettingsInstaller(agent).store(Array(buffer: body))
+        let body = try await call.bytes(upTo: SettingKey.fileLimit)
+        return try SettingsInstaller(agent).store(body)
       },
       perform(API.discardSettingFiles) {
         try await SettingsInstaller(agent).discardEverywhere($0.body)

@@ -95,8 +95,9 @@ struct BackupCommand: AsyncParsableCommand {
     let destination = BackupDirectory(
       target, cluster: backup.node.cluster, node: backup.node.name, at: .now,
       isComplete: backup.doubt == nil)
-    let (notice, objects) = try await backup.write(
-      to: isDirectory ? destination.newPath : target, secret: secret)
+    let (notice, objects) = try await Terminal.waiting(for: "the backup to be written") {
+      try await backup.write(to: isDirectory ? destination.newPath : target, secret: secret)
+    }
     if !unrecorded { disk?.remember() }
     Terminal.note(
       "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
