@@ -72,7 +72,9 @@ extension EventHistory {
     var origins: [NodeID: [RecordField: UInt64]] = [:]
     var pending: [NodeID: (member: Member, fields: Set<RecordField>)] = [:]
     for member in members { pending[member.id] = (member, Set(RecordField.allCases)) }
-    try readBackwards(from: index, types: EventType.changing(.endpoints)) { events in
+    // The sieve looks for each node in turn, so it saves time only for few.
+    let nodes = members.count == 1 ? members.map(\.id) : nil
+    try readBackwards(from: index, types: EventType.changing(.endpoints), nodes: nodes) { events in
       for recorded in events.reversed() {
         guard let update = RecordUpdate(recorded.envelope.event),
           let (member, fields) = pending[update.node]

@@ -18,7 +18,7 @@ package struct Blame: Sendable {
   ) throws -> [Blame] {
     let state = try history.state(at: index)
     let path = Facts.normalized(path)
-    let facts = Facts(state).under(path)
+    let facts = Facts(state, under: path).all
     guard !facts.isEmpty else {
       throw missingFactError(of: path, state)
     }
@@ -104,7 +104,9 @@ private struct OriginSearch {
   /// The nodes whose record fields will be asked for.
   private var recordNodes: Set<NodeID> = []
   private var recordOrigins: [NodeID: [RecordField: UInt64]]?
-  /// The origins of all facts about availability, computed at the first use.
+  /// The paths of the facts about availability that will be asked for.
+  private var availabilityPaths: Set<String> = []
+  /// Their origins, computed at the first use.
   private var availability: [String: UInt64]?
   /// The origins of all changed settings, computed at the first use.
   private var settings: [String: UInt64]?
@@ -118,6 +120,7 @@ private struct OriginSearch {
       switch fact.origin {
       case .aspect(let aspect, let node): questions.insert(Question(aspect: aspect, node: node))
       case .record(_, let node): recordNodes.insert(node)
+      case .availability: availabilityPaths.insert(fact.path)
       default: break
       }
     }
@@ -195,12 +198,25 @@ private struct OriginSearch {
     return answers
   }
 
+  /// A value that never changes is sought through the whole log, so each search takes only the
+  /// events that can change its values.
   private func availabilityOrigins() throws -> [String: UInt64] {
-    let count = Facts.availability(state).count
-    return try history.lastChanges(
-      atOrBefore: index, types: EventHistory.availabilityTypes, of: { Facts.availability($0) },
-      where: { before, after in zip(before, after).filter { $0 != $1 }.map(\.0.path) },
-      until: { found, _ in found.count == count }
-    ).mapValues(\.index)
+    let searches = Dictionary(grouping: availabilityPaths) { path -> Set<EventType> in
+      switch path {
+      case "ha.voters", "ha.standbys": EventType.changing(.datastoreRoles)
+      case "ha.quorumHeld", "ha.healthyVoters": EventType.changing([.datastoreRoles, .health])
+      default: EventHistory.availabilityTypes
+      }
+    }
+    var origins: [String: UInt64] = [:]
+    for (types, paths) in searches {
+      let changes = try history.lastChanges(
+        atOrBefore: index, types: types,
+        of: { Facts.availability($0).filter { paths.contains($0.path) } },
+        where: { before, after in zip(before, after).filter { $0 != $1 }.map(\.0.path) },
+        until: { found, _ in found.count == paths.count })
+      for (path, change) in changes { origins[path] = change.index }
+    }
+    return origins
   }
 }

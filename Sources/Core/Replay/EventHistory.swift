@@ -121,32 +121,32 @@ package struct EventHistory: Sendable {
   /// - Parameters:
   ///   - oldest: the first index to read.
   ///   - types: the types of event to decode; all if empty.
+  ///   - nodes: the nodes whose events are decoded; nil for all events.
   func readBackwards(
-    from index: UInt64, downTo oldest: UInt64 = 1, types: Set<EventType>,
+    from index: UInt64, downTo oldest: UInt64 = 1, types: Set<EventType>, nodes: [NodeID]? = nil,
     _ body: ([RecordedEvent]) throws -> Bool
   ) throws {
+    let sieve = EventSieve(types: types, nodes: nodes)
     let oldest = max(first, oldest)
     var end = min(index, head)
     var size: UInt64 = 64
     while end >= oldest, end > 0 {
       let start = max(oldest, end >= size ? end - size + 1 : 1)
-      guard try body(block(start...end, types)) else { return }
+      guard try body(block(start...end, sieve)) else { return }
       end = start - 1
       size = min(size * 2, 16_384)
     }
   }
 
   /// Reads a block of events. The parts of a large one are read in parallel.
-  private func block(
-    _ range: ClosedRange<UInt64>, _ types: Set<EventType>
-  ) throws -> [RecordedEvent] {
+  private func block(_ range: ClosedRange<UInt64>, _ sieve: EventSieve) throws -> [RecordedEvent] {
     let parts = range.count < 8192 ? 1 : 4
     let length = UInt64((range.count + parts - 1) / parts)
     let found = Mutex([Result<[RecordedEvent], any Error>?](repeating: nil, count: parts))
     DispatchQueue.concurrentPerform(iterations: parts) { part in
       let start = range.lowerBound + UInt64(part) * length
       let result = Result {
-        try events(from: start, through: min(start + length - 1, range.upperBound), types)
+        try events(from: start, through: min(start + length - 1, range.upperBound), sieve)
       }
       found.withLock { $0[part] = result }
     }
@@ -154,16 +154,11 @@ package struct EventHistory: Sendable {
   }
 
   private func events(
-    from start: UInt64, through end: UInt64, _ types: Set<EventType>
+    from start: UInt64, through end: UInt64, _ sieve: EventSieve
   ) throws -> [RecordedEvent] {
     var events: [RecordedEvent] = []
-    guard start <= end else { return events }
-    try source.forEach(from: start, through: end) { entry in
-      if !types.isEmpty, let type = Envelope.type(encoded: entry.payload), !types.contains(type) {
-        return true
-      }
-      let recorded = try Self.event(entry)
-      if types.isEmpty || types.contains(recorded.envelope.event.type) { events.append(recorded) }
+    try forEachEvent(from: start, through: end, passing: sieve) {
+      events.append($0)
       return true
     }
     return events
@@ -177,6 +172,11 @@ package struct EventHistory: Sendable {
     try first == 1
       || source.checkpoint(atOrBefore: index).map { $0.lastIndex + 1 >= first }
         ?? false
+  }
+
+  /// Returns whether a stored state saves folding some of the events between two indexes.
+  func hasStoredState(after start: UInt64, through last: UInt64) throws -> Bool {
+    try source.storedStateIndex(atOrBefore: last) ?? 0 > start
   }
 
   /// Explains why no state is known.

@@ -11,6 +11,8 @@ package struct EventReader {
   private var states: (before: Cluster, after: Cluster)?
   /// The last index read.
   private var lastIndex: UInt64 = 0
+  /// Rules out events for the present filter; nil if all are read.
+  private var sieve: EventSieve?
 
   package init() {}
 
@@ -30,6 +32,7 @@ package struct EventReader {
     let last = min(index ?? history.head, filter.to)
     let from = max(filter.from, history.first)
     guard limit > 0, from <= last else { return }
+    sieve = try Self.sieve(for: filter, history, from...last)
     if !reversed, limit == .max || !newest {
       var count = 0
       return try read(filter, history, from: from, through: last) { line in
@@ -39,6 +42,22 @@ package struct EventReader {
       }
     }
     try readBackwards(filter, history, from...last, limit, reversed, body)
+  }
+
+  /// Returns nil if a sieve would save nothing: without stored states, all events are folded.
+  private static func sieve(
+    for filter: EventFilter, _ history: EventHistory, _ range: ClosedRange<UInt64>
+  ) throws -> EventSieve? {
+    guard !filter.types.isEmpty || filter.node != nil,
+      try history.hasStoredState(after: range.lowerBound, through: range.upperBound)
+    else { return nil }
+    guard let name = filter.node else { return EventSieve(types: filter.types) }
+    // The events themselves report a damage, after the lines before it.
+    guard let state = try? history.state(at: range.upperBound) else { return nil }
+    let named =
+      state.nodes.filter { $0.name == name }.map(\.id)
+      + state.departed.filter { $0.name == name }.map(\.node)
+    return EventSieve(types: filter.types, nodes: named + [NodeID(name)].compactMap(\.self))
   }
 
   /// Reads backwards in blocks, so that the newest events are found without folding a whole long
@@ -75,15 +94,39 @@ package struct EventReader {
     _ filter: EventFilter, _ history: EventHistory, from: UInt64, through last: UInt64,
     _ body: (EventLine) throws -> Bool
   ) throws {
-    var states = self.states
-    self.states = nil
-    if lastIndex != from - 1 || states == nil {
-      states = nil
-      if try history.knowsState(at: from - 1) {
-        let state = try history.state(at: from - 1)
-        states = (state, state)
+    guard let sieve else { return try fold(filter, history, from: from, through: last, body) }
+    try history.forEachRun(in: from...last, passing: sieve) { run in
+      var continues = true
+      try fold(filter, history, from: run.lowerBound, through: run.upperBound) { line in
+        continues = try body(line)
+        return continues
       }
+      return continues
     }
+  }
+
+  /// Returns the states after an index, from the last ones if no stored state is nearer; nil if
+  /// they are unknown.
+  private mutating func takeStates(at index: UInt64, of history: EventHistory) throws -> (
+    before: Cluster, after: Cluster
+  )? {
+    if lastIndex == index, states != nil { return states.take() }
+    if var state = states.take()?.after, lastIndex < index,
+      try !history.hasStoredState(after: lastIndex, through: index)
+    {
+      try history.fold(&state, through: index)
+      return (state, state)
+    }
+    guard try history.knowsState(at: index) else { return nil }
+    let state = try history.state(at: index)
+    return (state, state)
+  }
+
+  private mutating func fold(
+    _ filter: EventFilter, _ history: EventHistory, from: UInt64, through last: UInt64,
+    _ body: (EventLine) throws -> Bool
+  ) throws {
+    var states = try takeStates(at: from - 1, of: history)
     let empty = Cluster(remembersCommands: false)
     var done = from - 1
     defer {

@@ -74,8 +74,8 @@ package struct Expectation: Hashable, Sendable, CustomStringConvertible {
   /// every value, and text is neither greater nor less than anything.
   /// - Parameter past: what held at that index; nil for what the state alone says.
   package func holds(_ cluster: Cluster, past: PastAvailability? = nil) -> Bool {
-    let facts = Facts(cluster, past: past)
-    guard let comparison else { return facts[path] != nil || !facts.under(path).isEmpty }
+    let facts = Facts(cluster, past: past, under: path)
+    guard let comparison else { return !facts.all.isEmpty }
     guard let fact = facts[path] else { return comparison == .unequal }
     guard let a = Int(fact), let b = Int(value) else {
       return !comparison.isOrder && (fact == value) == (comparison != .unequal)

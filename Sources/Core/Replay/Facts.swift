@@ -63,9 +63,38 @@ package struct Facts: Hashable, Sendable {
     ("tokens.*", ["roles", "usesLeft", "expires", "issuer", "admitted", "revoked"]),
   ]
 
-  /// - Parameter past: what held then; nil for what the state alone says.
-  package init(_ cluster: Cluster, past: PastAvailability? = nil) {
+  /// - Parameters:
+  ///   - past: what held then; nil for what the state alone says.
+  ///   - path: only the facts at or below it are needed; all if it is empty.
+  package init(_ cluster: Cluster, past: PastAvailability? = nil, under path: String = "") {
     guard cluster.isFormed else { return }
+    let parts = path.split(separator: ".").map(String.init)
+    func isNeeded(_ group: String) -> Bool { parts.first.map { $0 == group } ?? true }
+    addWholeCluster(cluster)
+    if isNeeded("ha") { all += Self.availability(cluster, past: past) }
+    if isNeeded("nodes") {
+      add("nodes.count", cluster.nodes.count { $0.isActive }, .memberCount)
+      for member in cluster.nodes where parts.count < 2 || member.name.hasPrefix(parts[1]) {
+        add(member, cluster)
+      }
+    }
+    if isNeeded("departed") {
+      let id = parts.count < 2 ? nil : NodeID(parts[1])
+      for gone in cluster.departed where id == nil || gone.node == id { add(gone) }
+    }
+    if isNeeded("tokens") {
+      let id = parts.count < 2 ? nil : TokenID(parts[1])
+      for token in cluster.tokens where id == nil || token.id == id { add(token) }
+    }
+    if isNeeded("policy") { all += Self.settings(cluster.policy) }
+    if parts.isEmpty || KubernetesSetup.factPatterns.contains(where: { $0.hasPrefix(parts[0]) }) {
+      all += cluster.setup.facts(in: cluster)
+    }
+    all = under(path).sorted { $0.path < $1.path }
+  }
+
+  /// Adds the few facts that every cluster has, and those of a change that is under way.
+  private mutating func addWholeCluster(_ cluster: Cluster) {
     let beginning: FactOrigin =
       cluster.incarnation == 1 ? .index(1) : .newest([.clusterFormed, .clusterImported])
     add("cluster.id", cluster.id, beginning)
@@ -76,8 +105,6 @@ package struct Facts: Hashable, Sendable {
     let election = FactOrigin.newest([.leaderElected, .clusterImported, .clusterRecovered])
     add("leader.name", cluster.leader.map { cluster.name(of: $0) } ?? "none", election)
     add("leader.term", cluster.term, election)
-    all += Self.availability(cluster, past: past)
-    add("nodes.count", cluster.nodes.count { $0.isActive }, .memberCount)
     add(
       "endpoints.apiservers", listOrNone(EndpointList(cluster).apiservers.map(\.description)),
       .listing)
@@ -102,11 +129,6 @@ package struct Facts: Hashable, Sendable {
       add("ca.certificate", rotation.certificate, origin)
       add("ca.stage", rotation.stage.name, origin)
     }
-    all += Self.settings(cluster.policy) + cluster.setup.facts(in: cluster)
-    for member in cluster.nodes { add(member, cluster) }
-    for gone in cluster.departed { add(gone) }
-    for token in cluster.tokens { add(token) }
-    all.sort { $0.path < $1.path }
   }
 
   /// The value at a path; nil if there is none.

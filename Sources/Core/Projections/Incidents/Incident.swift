@@ -143,6 +143,21 @@ package struct Incident: Hashable, Sendable, Identifiable {
     signs.contains { $0.end == nil } ? nil : signs.compactMap(\.end?.time).max()
   }
 
+  /// Returns the first open sign of one of these machines.
+  func openSign(among nodes: [NodeID]) -> Sign? {
+    signs.first { sign in
+      sign.kind == .machine && sign.end == nil && nodes.contains { $0 == sign.trouble.node }
+    }
+  }
+
+  /// Returns the place of the open sign of a note's machine, if that was silent before.
+  func silence(before note: Sign) -> Int? {
+    guard note.kind == .machine, let end = note.end?.time else { return nil }
+    return signs.firstIndex {
+      $0.end == nil && $0.isSilence && $0.trouble.node == note.trouble.node && $0.recorded < end
+    }
+  }
+
   /// Returns whether a new sign belongs here. A symptom attracts no further signs.
   func accepts(_ sign: Sign) -> Bool {
     (causes + signs.filter { $0.kind == .outage }).contains { $0.isRelated(to: sign) }

@@ -1,5 +1,6 @@
 // Folds events into incidents. The result does not depend on where the fold begins, as long as no
 // incident is unsettled there. So ids are the same on every node and for every range.
+// `IncidentWatch` must know each way in which an event changes an incident.
 
 package import Basics
 package import Membership
@@ -41,6 +42,21 @@ package struct IncidentTracker: Sendable {
   /// Drops the incidents that are final, and ended until an index.
   package mutating func forget(endedThrough index: UInt64) {
     settled.removeAll { $0.lastIndex <= index }
+  }
+
+  /// Returns what can change the unsettled incidents; nil if almost any event can.
+  /// - Parameter cluster: the state after the last event.
+  package func watch(in cluster: Cluster) -> IncidentWatch? {
+    IncidentWatch(unsettled, in: cluster)
+  }
+
+  /// Goes on after a later state. No event up to it may disturb the watch, and the incidents that
+  /// began in between, which are left out, must be final there.
+  package mutating func skip(to cluster: Cluster) {
+    var later = IncidentTracker(after: cluster)
+    later.unsettled = unsettled
+    later.settled = settled
+    self = later
   }
 
   /// Takes the next event, with the state after it.
@@ -107,12 +123,8 @@ package struct IncidentTracker: Sendable {
   /// incident already.
   /// - Returns: whether there is such a sign.
   private mutating func attachToSilence(_ note: Sign) -> Bool {
-    guard note.kind == .machine, let end = note.end?.time else { return false }
     for place in unsettled.indices {
-      let number = unsettled[place].signs.firstIndex {
-        $0.end == nil && $0.isSilence && $0.trouble.node == note.trouble.node && $0.recorded < end
-      }
-      guard let number else { continue }
+      guard let number = unsettled[place].silence(before: note) else { continue }
       unsettled[place].signs[number].ownNote = note.condition
       return true
     }
@@ -136,11 +148,6 @@ package struct IncidentTracker: Sendable {
 
   private func newSigns(_ recorded: RecordedEvent, _ cluster: Cluster) -> [Sign] {
     let time = recorded.envelope.time
-    func note(_ trouble: Trouble, until end: Timestamp) -> Sign {
-      var sign = Sign(trouble, in: recorded)
-      sign.end = Sign.End(time: max(end, trouble.since), index: recorded.index)
-      return sign
-    }
     func failure(_ id: NodeID, _ fitness: Fitness, since: Timestamp) -> Trouble {
       let name = cluster.name(of: id)
       let condition = cluster.node(id)?.isControlPlane == false ? Trouble.worker : Trouble.server
@@ -154,15 +161,13 @@ package struct IncidentTracker: Sendable {
     case .trouble(.began(let trouble)) where cluster.troubles[trouble.key]?.index == recorded.index:
       return trouble.key.condition == Trouble.away ? [] : [Sign(trouble, in: recorded)]
     case .trouble(.ended(let trouble, let end)) where trouble.isNote:
-      // The times of a step back span no outage.
-      let isSetBack = trouble.key.condition == Trouble.clockSetBack
-      return [note(trouble, until: isSetBack ? trouble.since : end)]
+      return [Sign(note: trouble, until: end, in: recorded)]
     case .clusterRecovered(let recovered):
       let outage = Trouble(
         Trouble.Key(Trouble.noLeader, of: Trouble.wholeCluster), cause: "the quorum was lost",
         since: previousTime)
       return ([outage] + recovered.lost.map { failure($0, .silent, since: previousTime) })
-        .map { note($0, until: time) }
+        .map { Sign(note: $0, until: time, in: recorded) }
     // Releases before 0.7.0 recorded no trouble, only these events.
     case .nodeSuspected(let suspected) where !cluster.recordsTrouble:
       let since = time - cluster.policy.suspectDelay
@@ -206,9 +211,7 @@ package struct IncidentTracker: Sendable {
   /// An incident costs high availability while the cluster lacks it, and its server is a voter.
   private mutating func followAvailability(_ recorded: RecordedEvent, _ cluster: Cluster) {
     for place in unsettled.indices {
-      let voter = unsettled[place].signs.first { sign in
-        sign.kind == .machine && sign.end == nil && voters.contains { $0 == sign.trouble.node }
-      }
+      let voter = unsettled[place].openSign(among: voters)
       let isLost =
         voter != nil && cluster.voters.count >= 3 && !HighAvailability(cluster).isHighlyAvailable
       let losses = unsettled[place].availabilityLosses

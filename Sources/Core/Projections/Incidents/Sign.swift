@@ -36,6 +36,14 @@ struct Sign: Hashable, Sendable {
     recorded = event.envelope.time
   }
 
+  /// Creates a sign that is over when it is recorded.
+  init(note: Trouble, until time: Timestamp, in event: RecordedEvent) {
+    self.init(note, in: event)
+    // The times of a step back span no outage.
+    let isSetBack = note.key.condition == Trouble.clockSetBack
+    end = End(time: isSetBack ? note.since : max(time, note.since), index: event.index)
+  }
+
   var condition: String { trouble.key.condition }
   var since: Timestamp { trouble.since }
 
