@@ -62,7 +62,8 @@ extension Program {
           #expect(FileManager.default.isExecutableFile(atPath: "\(directory)/\(tool)"))
         }
         #expect(
-          files.count == 1 + 15 + 2 + 2 * 2 && !files.contains { $0.hasSuffix("escaped") }, "\(files)")
+          files.count == 1 + 15 + 2 + 2 * 2 && !files.contains { $0.hasSuffix("escaped") },
+          "\(files)")
         let newest = try await fetch("good", "--with", "runc=1.5.0")
         #expect(newest.out.contains("/programs/1.36.2-"), "\(newest)")
         let request = try String(
