@@ -8,7 +8,7 @@ package struct LeaderContact: Hashable, Sendable {
 
   /// When it last had a leader with a quorum.
   package var time: Timestamp
-  /// When, besides, the log last knew of every voter that was unfit; nil if it never did.
+  /// When, besides, the log last knew of every server that was unfit; nil if it never did.
   package var recordedUntil: Timestamp?
   /// Whether the node was stopped in order while it had that contact.
   package var wasStopped: Bool = false

@@ -87,7 +87,7 @@ extension Replica {
 
   // MARK: The contact
 
-  /// Returns whether there is a leader, and the log knows of every voter that is unfit.
+  /// Returns whether there is a leader, and the log knows of every server that is unfit.
   private mutating func followContact(_ observation: Observation, _ verdict: Verdict) -> Bool {
     troubleRecorder.isInContact = verdict.quorumHeld && cluster.term == raft.term
     guard troubleRecorder.isInContact else {
@@ -95,8 +95,8 @@ extension Replica {
       return false
     }
     let recorded = Observation(recorded: cluster)
-    let isRecorded =
-      verdict.uncounted.allSatisfy { recorded[$0] != .fit } || !cluster.recordsTrouble
+    let unfit = verdict.uncounted + unfitServers(observation)
+    let isRecorded = unfit.allSatisfy { recorded[$0] != .fit } || !cluster.recordsTrouble
     let until = isRecorded ? now.wall : troubleRecorder.contact?.recordedUntil
     var contact = LeaderContact(time: now.wall, recordedUntil: until)
     troubleRecorder.contact = contact
@@ -162,7 +162,9 @@ extension Replica {
     var ledger = known ?? TroubleLedger(at: now.monotonic)
     let isNewTerm = known == nil && now.monotonic.elapsed(since: leaderSince) < Trouble.delay
     let since = (isNewTerm ? troubleRecorder.unfitSince : blindSince) ?? now.wall
-    let nodes = unfitServers(observation, since: since) + silentWorkers
+    let nodes =
+      unfitServers(observation).map { Trouble(of: $0, in: cluster, observation[$0], since: since) }
+      + silentWorkers
     var failing = nodes + troubleRecorder.reported
     if !verdict.takesWrites, verdict.unobserved.isEmpty {
       let refusal = troubleRecorder.refusal
@@ -195,10 +197,8 @@ extension Replica {
   }
 
   /// A node without a datastore role is still joining.
-  private func unfitServers(_ observation: Observation, since: Timestamp) -> [Trouble] {
-    cluster.controlPlane.filter { $0.datastoreRole != nil && observation[$0.id] != .fit }.map {
-      Trouble(of: $0.id, in: cluster, observation[$0.id], since: since)
-    }
+  private func unfitServers(_ observation: Observation) -> [NodeID] {
+    cluster.controlPlane.filter { $0.datastoreRole != nil && observation[$0.id] != .fit }.map(\.id)
   }
 
   /// A worker's contacts are 20 s apart. If it runs Kubernetes, its heartbeats tell sooner and more

@@ -111,6 +111,15 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 8_610_578, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
   }
 
+  @Test("Nor for a standby that it has found absent")
+  func briefLeaderWithStandby() {
+    let faults = [
+      LongFault(.powerCut, during: 28..<189), LongFault(.maintenance, at: 0, during: 95..<240),
+      LongFault(.maintenance, at: 1, during: 23..<257),
+    ]
+    #expect(OwnerTrial(seed: 9_410_048, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
+  }
+
   @Test("A server that is back from its reboot in time gives no message")
   func reboot() {
     let plan = FaultPlan(servers: 3, [LongFault(.reboot, at: 0, during: 20..<80)])

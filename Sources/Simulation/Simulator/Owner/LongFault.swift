@@ -17,6 +17,7 @@ package struct LongFault: Equatable, Sendable, CustomStringConvertible {
     case noRoute
 
     var isPlanned: Bool { self == .maintenance || self == .reboot }
+    var stopsMachine: Bool { [.powerCut, .pause, .sleep].contains(self) }
     var isOfDisk: Bool { [.hangingDisk, .slowDisk, .fullDisk, .failingDisk].contains(self) }
 
     /// What the observer suffers from; nil if this alone does no harm.

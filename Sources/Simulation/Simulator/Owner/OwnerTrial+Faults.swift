@@ -17,12 +17,25 @@ extension OwnerTrial {
     faults.contains { $0.kind.isOfDisk && has($0.kind, node) }
   }
 
+  func isAtPlannedWork(_ node: SimulatedNode) -> Bool {
+    has(.maintenance, node) || has(.reboot, node)
+  }
+
   /// Begins and ends the faults of this second.
   func applyFaults() {
     if time.isMultiple(of: 5) { announceWork() }
     let before = faults
-    faults = plan.faults.filter { $0.time.contains(time) && (!$0.kind.isPlanned || isAtWork($0)) }
+    let due = plan.faults.filter { $0.time.contains(time) }
+    // While all machines are off or stand still, none returns from its work.
+    let isAllStill = due.contains { $0.server == nil && $0.kind.stopsMachine }
+    faults = plan.faults.filter { fault in
+      guard fault.kind.isPlanned else { return due.contains(fault) }
+      return isAllStill ? before.contains(fault) : due.contains(fault) && isAtWork(fault)
+    }
     guard faults != before else { return }
+    let begun = faults.filter { !before.contains($0) }
+    if begun.contains(where: \.kind.isPlanned) { hasWrittenSinceShutdown = false }
+    if !hasWrittenSinceShutdown { unwrittenDisks += begun.filter(\.kind.isOfDisk) }
     world.restoreLinks()
     for node in world.nodes {
       if has(.cut, node) { world.isolate(node) }
@@ -30,7 +43,7 @@ extension OwnerTrial {
       setDisk(of: node)
       if has(.powerCut, node) {
         world.cutPower(of: node)
-      } else if has(.maintenance, node) || has(.reboot, node) {
+      } else if isAtPlannedWork(node) {
         world.shutDown(node)
       } else if !isPaused(node) {
         world.restart(node)

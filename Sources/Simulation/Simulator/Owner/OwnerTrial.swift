@@ -30,6 +30,10 @@ package final class OwnerTrial {
   var faults: [LongFault] = []
   /// The operator's last request about planned work.
   var announcement: Int?
+  /// Whether a write has succeeded since a machine was last switched off for planned work.
+  var hasWrittenSinceShutdown = true
+  /// The disks that have broken since then. Nobody can know of them.
+  var unwrittenDisks: [LongFault] = []
 
   private var observer = OutsideObserver(at: 0)
   /// By server; nil while it is down.
@@ -191,6 +195,8 @@ package final class OwnerTrial {
         // A client does not wait for a server that stands still.
         guard case .result = answer, world.now < sent + 10 * second else { return }
         endpoint = place
+        hasWrittenSinceShutdown = true
+        unwrittenDisks = []
         observer.noteWrite(at: world.now)
       }
     }
@@ -206,9 +212,11 @@ package final class OwnerTrial {
 
   private func judge() {
     let hasWrites = observer.hasWrites(at: world.now)
-    // A disk does harm only while it gets something to write.
+    // A disk does harm only while it gets something to write, and nothing harms what is off.
+    let isAllOff = world.nodes.allSatisfy(isAtPlannedWork)
     let felt = faults.filter { fault in
-      !fault.kind.isOfDisk || hasWrites && fault.server.map { runs(world.nodes[$0]) } == true
+      guard fault.kind.isOfDisk else { return fault.kind.isPlanned || !isAllOff }
+      return hasWrites && fault.server.map { runs(world.nodes[$0]) } == true
     }
     let harms = felt.compactMap { fault in
       fault.kind.harm.map { name in
@@ -218,7 +226,8 @@ package final class OwnerTrial {
       }
     }
     if faults.contains(where: { !$0.kind.isPlanned }) { observer.expectsMessages = true }
-    observer.suffer(harms, hasBadDisk: faults.contains(where: \.kind.isOfDisk), at: world.now)
+    let badDisks = faults.filter { $0.kind.isOfDisk && !unwrittenDisks.contains($0) }
+    observer.suffer(harms, hasBadDisk: !badDisks.isEmpty, at: world.now)
     if world.nodes.contains(where: { isPaused($0) && hasBadDisk($0) }) { lastHiddenDisk = time }
     let running = agents.compactMap(\.self).filter { runs($0.node) }
     let hasJustWoken =
