@@ -84,6 +84,15 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
   }
 
+  @Test("The last server in line sends in time")
+  func lastInLine() {
+    let faults = [
+      LongFault(.slowDisk, at: 0, during: 90..<268), LongFault(.fullDisk, at: 1, during: 116..<172),
+      LongFault(.noRoute, at: 2, during: 0..<268),
+    ]
+    #expect(OwnerTrial(seed: 9_410_815, plan: FaultPlan(servers: 3, faults)).world.violation == nil)
+  }
+
   @Test("A new leader does not ping before it knows of slow and full disks")
   func newLeader() {
     let faults = [

@@ -9,6 +9,8 @@ package import Membership
 package struct MessageQueue: Sendable {
   /// How long a concern must last or be gone, and the least time between two messages.
   package static let delay: Duration = .seconds(30)
+  /// How long a server has for a message, before the next one sends it.
+  private static let turn = delay / 2
 
   /// A concern that the owner knows of.
   private struct Told: Sendable {
@@ -92,7 +94,7 @@ package struct MessageQueue: Sendable {
   /// Returns the message that this server has to send now.
   /// - Parameter rank: how many servers have their turns before it.
   package func next(at now: Instant, rank: Int = 0) -> OwnerMessage.News? {
-    guard let dueSince, now - dueSince >= Self.delay * rank else { return nil }
+    guard let dueSince, now - dueSince >= Self.turn * rank else { return nil }
     return due(at: now)
   }
 
