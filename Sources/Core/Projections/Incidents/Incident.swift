@@ -54,14 +54,16 @@ package struct Incident: Hashable, Sendable, Identifiable {
   }
 
   /// The note that servers stood still or slept, if it coincides only with planned absences. These
-  /// explain a jump of the clock only after a shutdown, which a clock without a battery misses.
+  /// explain a jump of the clock only if the server that saw it was shut down, too: a clock without
+  /// a battery misses that time.
   private var standstill: Sign? {
     let machines = signs.filter { $0.kind == .machine }
     guard !machines.isEmpty, machines.allSatisfy(\.isPlanned) else { return nil }
-    let wasShutDown = machines.contains { $0.condition == Trouble.stopped }
+    let shutDown = signs.filter { [Trouble.stopped, Trouble.stoppedLast].contains($0.condition) }
+      .map(\.trouble.key.subject)
     return signs.first {
       $0.trouble.isNote && $0.trouble.node == nil
-        && ($0.condition == Trouble.noLeader || !wasShutDown)
+        && ($0.condition == Trouble.noLeader || !shutDown.contains($0.recorder))
     }
   }
 

@@ -25,6 +25,8 @@ struct Sign: Hashable, Sendable {
   var worsening: UInt64?
   let type: EventType
   let recorded: Timestamp
+  /// The name of the node that has recorded it.
+  let recorder: String
   var end: End?
   /// The condition of the note that its silent server has sent after an outage, if any.
   var ownNote: String?
@@ -34,6 +36,7 @@ struct Sign: Hashable, Sendable {
     index = event.index
     type = event.envelope.event.type
     recorded = event.envelope.time
+    recorder = event.envelope.actor
   }
 
   /// Creates a sign that is over when it is recorded.
