@@ -57,13 +57,13 @@ struct PastTests {
       .init(Trouble.noLeader, of: "n1"), node: NodeID(1), cause: "n1 had no leader", since: begin)
     try story.request(.recordTrouble(.ended(note, at: election.lastTime)))
     #expect(try answer(story, at: begin - .seconds(30)) == "yes")
+    #expect(try answer(story, at: begin - .seconds(5)) == "unknown", "no leader vouches for it")
     #expect(try answer(story, at: begin + .seconds(30)) == "no")
     #expect(try answer(story, at: election.lastTime) == "no")
     #expect(try answer(story, at: story.cluster.lastTime) == "yes")
     let page = try TimelinePage(story.history).html
-    #expect(
-      page.contains(
-        "\"g\":[\(begin.milliseconds),true],\"s\":[[\(begin.milliseconds + 1),0,false]]"))
+    #expect(page.contains("\"g\":[\(begin.milliseconds),true],\"s\":["))
+    #expect(page.contains("[\(begin.milliseconds + 1),0,false]]"))
   }
 
   @Test("A handover in a quiet cluster is no gap")

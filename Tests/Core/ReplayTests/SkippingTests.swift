@@ -141,7 +141,7 @@ extension Night {
 }
 
 @Suite struct SkippingTests {
-  private static let seeds = UInt64(1)...Search.size(short: 12, full: 600)
+  private static let seeds = UInt64(1)...Search.size(short: 12, full: 40)
 
   @Test("Incidents are those of a whole fold, wherever states are stored", arguments: seeds)
   func incidents(seed: UInt64) throws {

@@ -79,7 +79,7 @@ struct OwnerTests {
   @Test("The reboot of the only voter does not excuse the other server's failed disk")
   func diskBesideOnlyVoter() {
     let faults = [
-      LongFault(.reboot, at: 0, during: 27..<180), LongFault(.failingDisk, at: 1, during: 20..<180),
+      LongFault(.reboot, at: 0, during: 27..<180), LongFault(.failingDisk, at: 1, during: 20..<230),
     ]
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
   }

@@ -144,7 +144,10 @@ struct NotifyTests {
     try await FakeNode.with { node in
       for key in ["notify.to", "notify.ping"] { node.set(key, url: Self.url) }
       node.setIncident(hasEnded: false, condition: condition)
-      await bench(node).pass(.seconds(50))
+      let pings = Notify(node).keepers(for: .controlPlane(node)).filter {
+        $0.condition == Ping.condition
+      }
+      await KeeperBench(pings, clock: node.machine.clock).pass(.seconds(50))
       #expect(attempts(node) == (condition == "worker" ? 1 : 0))
     }
   }

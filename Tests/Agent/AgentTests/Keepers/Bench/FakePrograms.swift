@@ -78,6 +78,7 @@ struct FakePrograms {
     case "runc" where words.contains("state"): return #"{"pid": 0, "status": "paused"}"#
     case "runc": try remove("\(machine.path(words[2]))/\(last)")
     case "rm": try remove(last)
+    case "realpath": return last + "\n"
     case "df": return "Filesystem\n/dev/sda1\nnas:/\n"
     case "install":
       try remove(last)
