@@ -69,7 +69,7 @@ struct NotifyTests {
       node.setIncident(hasEnded: false)
       node.owner.withLock { $0.isLeading = false }
       let first = bench(node)
-      await first.pass(.seconds(55))
+      await first.pass(.seconds(40))
       #expect(attempts(node) == 0)
       await first.pass(.seconds(10))
       #expect(attempts(node) == 1)
