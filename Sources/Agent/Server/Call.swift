@@ -26,7 +26,7 @@ struct Call<Body: Decodable>: Sendable {
       return Array(buffer: try await request.body.collect(upTo: limit))
     } catch is NIOTooManyBytesError {
       // That error has the room that was left, and not the limit.
-      throw HTTPError(.badRequest, message: "the request is larger than \(limit) bytes")
+      throw HTTPError(.contentTooLarge, message: "the request is larger than \(limit) bytes")
     }
   }
 

@@ -58,6 +58,7 @@ extension Program {
         let directory = try #require(directories.first)
         #expect(directories.count == 1 && directory.contains("/programs/1.35.2-"))
         let files = try FileManager.default.subpathsOfDirectory(atPath: node.data + "/programs")
+          .filter { $0 != "incoming" }
         for tool in ["helm", "restic"] {
           #expect(FileManager.default.isExecutableFile(atPath: "\(directory)/\(tool)"))
         }

@@ -98,6 +98,8 @@ enum AgentResponse {
       default: .internalServerError
       }
     let body = (try? JSON.encode(described)) ?? []
-    return bytes(body, type: "application/json", status: (error as? HTTPError)?.status ?? status)
+    // Only MicroK8s's routes answer 413.
+    let given = (error as? HTTPError).flatMap { $0.status == .contentTooLarge ? nil : $0.status }
+    return bytes(body, type: "application/json", status: given ?? status)
   }
 }
