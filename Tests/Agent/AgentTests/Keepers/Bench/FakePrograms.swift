@@ -44,7 +44,9 @@ struct FakePrograms {
     if options.inputPipe != nil { return await SystemAccess().run(words, options) }
     options.onStart(0)
     // The watchdog of a pause.
-    if name == "sh" { try? await Task.sleep(for: options.limit) }
+    if name == "sh", !words.contains(where: { $0.contains("find -H") }) {
+      try? await Task.sleep(for: options.limit)
+    }
     do { return ProgramOutput(.exited(0), text: try answer()) } catch {
       return ProgramOutput(.exited(1), errors: "\(error)\n")
     }
