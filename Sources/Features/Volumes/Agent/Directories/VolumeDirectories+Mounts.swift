@@ -22,7 +22,8 @@ extension VolumeDirectories {
     }
     let search = ["sh", "-c", "exec 2>/dev/null\n" + deviceSearch, "sh", path]
     let found = try await LocalMachine.run(search, .bulk(limit: limit))
-    return found.isEmpty ? nil : escapedForDisplay(String(found.dropLast()), upTo: 200)
+    guard found.hasSuffix("\0"), let place = found.firstRange(of: "./") else { return nil }
+    return escapedForDisplay(String(found[place.lowerBound...].dropLast()), upTo: 200)
   }
 
   /// Returns why a volume cannot be saved or moved whole, and what to do.
