@@ -77,21 +77,23 @@ extension World {
     guard !broken.isEmpty,
       let datastore = objects.history.states[objects.history.newestIndex]?.position.configuration
     else { return }
+    let groups = [("membership", truth.configuration), ("datastore", datastore)]
+    let fragile = groups.first { _, voters in
+      (voters.voters + voters.outgoing).contains { lost in
+        let gone = broken.map(\.id.rawValue) + [lost]
+        return Quorum.vote(voters, votes: { !gone.contains($0) }) != .won
+      }
+    }
+    guard let (group, voters) = fragile else { return }
     for node in nodes where node.host.pausedUntil + Self.noticeTime < now {
       guard let running = node.running, running.replica.cluster.lastIndex == truth.lastIndex,
-        HighAvailability(truth, observedHealth: running.replica.observedHealth).canLose > 0
+        Verdict(truth, running.replica.observedHealth.observation).canLose > 0
       else { continue }
-      for (group, voters) in [("membership", truth.configuration), ("datastore", datastore)] {
-        for lost in voters.voters + voters.outgoing {
-          let gone = broken.map(\.id.rawValue) + [lost]
-          guard Quorum.vote(voters, votes: { !gone.contains($0) }) != .won else { continue }
-          violation = Violation(
-            .availability,
-            "\(node.name) says so, but \(broken.map(\.name)) cannot acknowledge, and the \(group) "
-              + "has the voters \(voters)")
-          return
-        }
-      }
+      violation = Violation(
+        .availability,
+        "\(node.name) says so, but \(broken.map(\.name)) cannot acknowledge, and the \(group) "
+          + "has the voters \(voters)")
+      return
     }
   }
 

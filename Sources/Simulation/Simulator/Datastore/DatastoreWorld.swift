@@ -303,7 +303,7 @@ final class DatastoreWorld {
     } else if effects.hasForgotten || world != nil && replica.raft.abstains {
       nodes[place].isDoubtful = true
     }
-    report(replica.progress, of: place)
+    if world != nil { report(replica.progress, of: place) }
     let hasApplied = replica.position.index != nodes[place].comparedIndex
     nodes[place].replica = replica
     if effects.isOutvoted { return setAside(place) }
@@ -335,9 +335,9 @@ final class DatastoreWorld {
     }
   }
 
-  func report(_ progress: @autoclosure () -> DatastoreProgress, of place: Int) {
+  func report(_ progress: DatastoreProgress, of place: Int) {
     guard let world else { return }
-    var progress = progress()
+    var progress = progress
     if bug == .overlooksHangingSyncs, has(.hangingSyncs, place) { progress.condition = .fit }
     guard progress != nodes[place].progress || now >= nodes[place].nextReport else { return }
     nodes[place].progress = progress

@@ -58,7 +58,7 @@ final class SimulatedAgent {
   private var hasQuorum: Bool {
     guard let running = node.running, running.replica.leader != nil else { return false }
     return running.replica.awaitsLeaderReport
-      || HighAvailability(node.cluster, observedHealth: running.replica.observedHealth).quorumHeld
+      || Verdict(node.cluster, running.replica.observedHealth.observation).quorumHeld
   }
 
   // MARK: Messages
@@ -134,7 +134,7 @@ final class SimulatedAgent {
 
   private var isWorking: Bool {
     guard let health = node.running?.replica.observedHealth else { return false }
-    return HighAvailability(node.cluster, observedHealth: health).verdict.takesWrites
+    return Verdict(node.cluster, health.observation).takesWrites
       && Ping.isAllowed(in: node.cluster, at: clock.wall)
   }
 
