@@ -75,22 +75,29 @@ extension Replica {
     troubleRecorder.notes[trouble.key] = PendingNote(
       trouble: trouble, end: end, id: id, due: now.monotonic)
     troubleRecorder.nextCheck = now.monotonic
-    noteStandstill(between: lastSign, and: end, endedBy: election)
+    noteOwnFault(between: lastSign, and: end, endedBy: election)
   }
 
-  /// Notes that this node stood still during an outage. Planned work might excuse it otherwise.
-  private mutating func noteStandstill(
+  /// Notes that this node stood still or was restarted during an outage. Planned work might excuse
+  /// it otherwise, and the owner would wait in vain for the end of an alarm that it has forgotten.
+  private mutating func noteOwnFault(
     between start: Timestamp, and end: Timestamp, endedBy election: RecordedEvent
   ) {
+    func note(_ words: String, from: Timestamp, to: Timestamp) {
+      let cause = "\(cluster.name(of: options.node)) \(words)"
+      // All nodes use the same id, so the log gets one note.
+      troubleRecorder.notes[.standstill] = PendingNote(
+        trouble: Trouble(.standstill, cause: cause, since: from), end: to,
+        id: CommandID(at: election.envelope.time, random: (election.term, 0)), due: now.monotonic)
+    }
+    if troubleRecorder.wasRestartedAlone {
+      let from = min(max(start, troubleRecorder.start), end)
+      note("was restarted without a leader", from: from, to: end)
+    }
     guard let standstill = troubleRecorder.standstill else { return }
     let from = max(start, standstill.end.wall - standstill.length)
     let to = min(end, standstill.end.wall)
-    guard to - from >= Trouble.delay else { return }
-    let cause = "\(cluster.name(of: options.node)) stood still"
-    // All nodes use the same id, so the log gets one note.
-    troubleRecorder.notes[.standstill] = PendingNote(
-      trouble: Trouble(.standstill, cause: cause, since: from), end: to,
-      id: CommandID(at: election.envelope.time, random: (election.term, 0)), due: now.monotonic)
+    if to - from >= Trouble.delay { note("stood still", from: from, to: to) }
   }
 
   private static func absence(after contact: LeaderContact?) -> (condition: String, words: String) {

@@ -23,6 +23,11 @@ struct TroubleRecorder: Sendable {
   /// The last long time without a leader.
   var outage: ClosedRange<Timestamp>?
   var hasKnownLeader = false
+  /// Whether the last run ended without a leader, and not as the last step of a shutdown. Both this
+  /// and the next hold until there is a leader.
+  var wasRestartedAlone: Bool
+  /// Whether its own disk or datastore has failed while it had no leader.
+  var hasFailedAlone = false
   /// When a leader last asked this node to take over.
   var handoverRequest: Instant?
   /// When this replica was created.
@@ -45,6 +50,8 @@ struct TroubleRecorder: Sendable {
   init(contact: LeaderContact?, at start: Timestamp, after lastEvent: Timestamp) {
     self.contact = contact
     self.start = start
+    wasRestartedAlone =
+      contact.map { !$0.wasStopped && !$0.wasStoppedLast && !$0.wasRunning } == true
     restart = contact == nil ? nil : max(start, lastEvent)
   }
 }
@@ -52,7 +59,13 @@ struct TroubleRecorder: Sendable {
 extension Replica {
   /// What the host has to keep on disk now. With a leader, it changes once a minute.
   package var contactToStore: LeaderContact? {
-    troubleRecorder.isInContact ? troubleRecorder.signOfLife : troubleRecorder.contact
+    if troubleRecorder.isInContact { return troubleRecorder.signOfLife }
+    guard var contact = troubleRecorder.contact else { return nil }
+    if troubleRecorder.hasFailedAlone {
+      contact.wasStopped = false
+      contact.wasStoppedLast = false
+    }
+    return contact
   }
 
   /// What the host has to store if it stops this node now.
@@ -60,6 +73,8 @@ extension Replica {
     guard var contact = troubleRecorder.contact else { return nil }
     if troubleRecorder.isInContact {
       contact.wasStopped = true
+    } else if troubleRecorder.hasFailedAlone || troubleRecorder.wasRestartedAlone {
+      return contactToStore
     } else if !contact.wasRunning, now.wall - contact.time <= Trouble.absenceLimit {
       contact.wasStoppedLast = true
     }
@@ -92,8 +107,11 @@ extension Replica {
     troubleRecorder.isInContact = verdict.quorumHeld && cluster.term == raft.term
     guard troubleRecorder.isInContact else {
       troubleRecorder.signOfLife = nil
+      if unfitness != nil { troubleRecorder.hasFailedAlone = true }
       return false
     }
+    troubleRecorder.hasFailedAlone = false
+    troubleRecorder.wasRestartedAlone = false
     let recorded = Observation(recorded: cluster)
     let unfit = verdict.uncounted + unfitServers(observation)
     let isRecorded = unfit.allSatisfy { recorded[$0] != .fit } || !cluster.recordsTrouble

@@ -84,6 +84,14 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
   }
 
+  @Test("A server that is restarted after its alarm does not lose the all-clear")
+  func restartInPlannedOutage() {
+    let faults = [
+      LongFault(.reboot, at: 0, during: 27..<200), LongFault(.failingDisk, at: 1, during: 20..<180),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
+  }
+
   @Test("The last server in line sends in time")
   func lastInLine() {
     let faults = [
