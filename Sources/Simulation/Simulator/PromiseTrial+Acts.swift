@@ -137,8 +137,9 @@ extension PromiseTrial {
     }
     // Which of two equal voters stays depends on who leads, and a preview cannot know that.
     // Nor does a new leader wait for a standby whose syncs take a second.
-    let namesVoters =
-      truth.leader == preview.cluster.leader && !(hadElection && phase.longestSync >= second)
+    let hasSlowDisk =
+      phase.longestSync >= second || phase.members.contains { objects.has(.slowSyncs, $0.index) }
+    let namesVoters = truth.leader == preview.cluster.leader && !(hadElection && hasSlowDisk)
     if namesVoters { objects.count("promises: previews name the voters") }
     guard actual?.acknowledgesWrites == true, actual?.canLose == expected.canLose,
       truth.voters.count == preview.cluster.voters.count,

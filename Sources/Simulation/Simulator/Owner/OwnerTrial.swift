@@ -15,7 +15,7 @@ package final class OwnerTrial {
   private static let clearingLimit: UInt64 = 900
   /// A needless alarm about a mended fault would come within these seconds.
   private static let leastClearing: UInt64 = 60
-  /// A disk shows its fault only after some writes, and gets none while its server stands still.
+  /// A disk shows its fault only after some writes, and gets none unless its server runs.
   private static let diskShowingTime: UInt64 = 30
   /// The seconds between two compactions by an API server.
   private static let compactionInterval: UInt64 = 300
@@ -42,7 +42,7 @@ package final class OwnerTrial {
   private var senderSince: [UInt64?] = []
   /// The server that has acknowledged the last write; nil if none has.
   private var endpoint: Int?
-  /// The last second in which a server with a bad disk stood still.
+  /// The last second in which a server with a bad disk stood still or was off.
   private var lastHiddenDisk: UInt64?
   private var lastKind: OutsideObserver.Message.Kind?
 
@@ -228,10 +228,11 @@ package final class OwnerTrial {
     if faults.contains(where: { !$0.kind.isPlanned }) { observer.expectsMessages = true }
     let badDisks = faults.filter { $0.kind.isOfDisk && !unwrittenDisks.contains($0) }
     observer.suffer(harms, hasBadDisk: !badDisks.isEmpty, at: world.now)
-    if world.nodes.contains(where: { isPaused($0) && hasBadDisk($0) }) { lastHiddenDisk = time }
+    let hidesDisk = world.nodes.contains { !runs($0) && hasBadDisk($0) }
+    if hidesDisk { lastHiddenDisk = time }
     let running = agents.compactMap(\.self).filter { runs($0.node) }
     let hasJustWoken =
-      !world.nodes.contains(where: isPaused)
+      !hidesDisk && !world.nodes.contains(where: isPaused)
       && lastHiddenDisk.map { time < $0 + Self.diskShowingTime } == true
     let complaint = observer.complaint(
       at: world.now, senderSince: senderSince.compactMap(\.self).min(),
