@@ -128,7 +128,6 @@ struct ComponentPlan: Sendable {
       "audit-log-path": node.directory.auditLog,
       "audit-log-maxage": "30", "audit-log-maxbackup": "10", "audit-log-maxsize": "100",
       "audit-log-compress": "true",
-      "service-account-extend-token-expiration": "false",
     ])
   }
 

@@ -95,6 +95,12 @@ import Testing
     #expect(!plan(.apiserver).flags.has("audit-log-path"))
   }
 
+  @Test("Hardening leaves a program that reads its token once as well off as in Kubernetes")
+  func tokens() {
+    let flags = plan(.apiserver, ["hardening": "on"]).flags
+    #expect(!flags.has("service-account-extend-token-expiration"))
+  }
+
   @Test("The kubelet's certificate and port follow --node-ip")
   func nodeAddress() {
     let kubelet = plan(.kubelet, own: ["node-ip": "192.168.7.1,fd00::1"])
