@@ -90,7 +90,8 @@ extension ClusterHarness {
     }
   }
 
-  @Test("A default flag comes neither beside an operator's partner flag, nor again after unset")
+  @Test(
+    "A default flag comes neither beside an operator's partner flag, nor again after its removal")
   func defaultFlags() throws {
     let (high, low) = ("kubelet.image-gc-high-threshold", "kubelet.image-gc-low-threshold")
     var harness = try ClusterHarness.beginning(with: [high: "60"])
@@ -101,13 +102,24 @@ extension ClusterHarness {
       #expect(!harness.cluster.setup.missingDefaults.contains { [high, low].contains($0.key) })
     }
     harness = try ClusterHarness.beginning(with: SettingTable.defaults)
-    try harness.unset([high, low])
+    try harness.rollOut([Setting(high, nil), Setting(low, nil)])
     #expect(harness.cluster.setup.missingDefaults == [])
     let ofLastRelease = SettingTable.defaults.filter {
       ![high, low, "disk-reserve"].contains($0.key)
     }
     harness = try ClusterHarness.beginning(with: ofLastRelease)
     #expect(harness.cluster.setup.missingDefaults.map(\.key) == ["disk-reserve"])
+  }
+
+  @Test("unset gives a flag muster's default, unless that would override the operator's file")
+  func unsetFlag() throws {
+    let (high, other) = ("kubelet.image-gc-high-threshold", "kubelet.max-pods")
+    var harness = try ClusterHarness.beginning(with: [high: "60", other: "50"])
+    try harness.unset([high, other])
+    #expect(harness.cluster.setup[high] == "75" && harness.cluster.setup[other] == nil)
+    try harness.submit(.setUp(.flagsReported(NodeID(1), [Setting("kubelet.config", "0a1b")])))
+    try harness.unset([high])
+    #expect(harness.cluster.setup[high] == nil)
   }
 
   @Test("A setting that is gone does not disturb an old log, and cannot be set")

@@ -25,9 +25,11 @@ extension KubernetesSetup {
 
   /// Returns what the log gets for an operator's change. One without a value gets the default.
   package func resolved(_ change: Setting) -> Setting {
-    guard change.value == nil,
-      let row = SettingTable.recorded.first(where: { $0.name == change.key })
-    else { return change }
+    guard change.value == nil else { return change }
+    guard let row = SettingTable.recorded.first(where: { $0.name == change.key }) else {
+      let isWritten = self[change.key] != nil && !isSetElsewhere(change.key)
+      return isWritten ? Setting(change.key, SettingTable.defaults[change.key]) : change
+    }
     // Only an explicit `off` tells the leader that there are objects to remove.
     let isWritten = row.isWrittenOut || self[row.name] != nil
     return isWritten ? Setting(row.name, row.defaultValue) : change
@@ -41,8 +43,8 @@ extension KubernetesSetup {
       let mayHaveRival = SettingTable.jobsOfOthers.contains(row.name)
       values[row.name] = mayHaveRival ? value(of: row) : row.defaultValue
     }
-    // The flags come only with the switches of their time, so that one which an operator unsets
-    // stays unset.
+    // The flags come only with the switches of their time, so that one which an operator has
+    // removed stays so.
     guard values.keys.contains(where: { SettingTable.definition(of: $0)?.since == nil }) else {
       return Setting.list(values)
     }
@@ -52,12 +54,16 @@ extension KubernetesSetup {
     return Setting.list(values)
   }
 
-  /// Returns whether an operator has set a flag, or has given a node a file that may set it.
-  private func isChosen(_ flag: String) -> Bool {
+  /// Returns whether an operator has set a flag in any way.
+  private func isChosen(_ flag: String) -> Bool { self[flag] != nil || isSetElsewhere(flag) }
+
+  /// Returns whether a node has its own value of a flag, or a file that may set it. muster's
+  /// default would override that file.
+  private func isSetElsewhere(_ flag: String) -> Bool {
     let component = flag.prefix { $0 != "." }
-    let keys = [flag, "\(component).config", "\(component).config-dir"]
+    let files = ["\(component).config", "\(component).config-dir"]
     let own = ownFlags.values.flatMap(\.value).map(\.key)
-    return keys.contains { self[$0] != nil || own.contains($0) }
+    return own.contains(flag) || files.contains { self[$0] != nil || own.contains($0) }
   }
 
   /// Returns why the newest rollout was aborted, if it had a change of one of these settings. The
