@@ -32,11 +32,11 @@ struct RolloutOptions: ParsableArguments {
   }
 }
 
-/// The flag of `kubectl drain`, for the commands that drain a node which comes back.
+/// The flag of `kubectl drain`, for the commands that delete pods on a node which stays.
 struct EmptyDirOption: ParsableArguments {
   @Flag(
     name: .customLong("delete-emptydir-data"),
-    help: "Let the drain evict pods that have an emptyDir on disk. Its files are lost.")
+    help: "Also delete pods that have an emptyDir on disk. Its files are lost.")
   var deletes = false
 }
 

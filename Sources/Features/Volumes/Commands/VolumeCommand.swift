@@ -163,6 +163,7 @@ struct TransferOptions: ParsableArguments {
   var dryRun = false
   @Flag(help: "Go on although a pod would not come back, or the node seems to lack room.")
   var force = false
+  @OptionGroup var emptyDirs: EmptyDirOption
   @Option(help: .reason)
   var reason = ""
 
@@ -170,6 +171,8 @@ struct TransferOptions: ParsableArguments {
     var change = VolumeChange(action, claims: claims.map(VolumeCommand.fullName))
     change.isDryRun = dryRun
     change.isForced = force
+    // A dry run names those pods.
+    change.deletesEmptyDirs = emptyDirs.deletes || dryRun
     change.reason = reason
     return change
   }

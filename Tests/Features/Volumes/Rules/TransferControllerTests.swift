@@ -350,6 +350,25 @@ extension ControllerCase {
     #expect(bench.alerts.isEmpty)
   }
 
+  @Test("A transfer loses an emptyDir unless its node is gone, and that rules out no target")
+  func emptyDir() throws {
+    try bench.addUser("db", of: "c")
+    try bench.api.edit(Pod.self, "shop/db") {
+      $0.spec.volumes.append(.init(name: "tmp", emptyDir: .init(medium: "")))
+    }
+    func check() throws -> TransferCheck {
+      try TransferCheck(
+        claims: ["shop/c"], in: bench.host.cluster(),
+        volumes: bench.api.objects(PersistentVolume.all), nodes: bench.api.objects(Node.all),
+        pods: bench.api.objects(Pod.all))
+    }
+    #expect(try check().endingPodsWithEmptyDir == ["shop/db"])
+    #expect(try check().targets(except: "n2").count == 2)
+    try bench.host.record(.failover(.down(NodeID(2), since: .now)))
+    try bench.host.record(.failover(.fenced(NodeID(2), outage: 7)))
+    #expect(try check().endingPodsWithEmptyDir == [])
+  }
+
   @Test("A transfer is refused if its pods would not come back, or its old node may still write")
   func checks() throws {
     func obstacle(_ claims: [String], _ ask: (TransferCheck) throws -> Void) throws -> String {

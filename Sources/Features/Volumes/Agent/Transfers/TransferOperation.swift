@@ -48,6 +48,15 @@ struct TransferOperation: FeatureOperation {
           + "ends for good at its backoffLimit"
       )
     }
+    var losses = Losses()
+    losses.emptyDirs = check.endingPodsWithEmptyDir
+    if !losses.emptyDirs.isEmpty {
+      lines.append("the files in the emptyDir of \(shortList(losses.emptyDirs)) are lost")
+    }
+    // The pods of a restored cluster wait for their volumes, and have written nothing.
+    if change.deletesEmptyDirs != true, !isUnattended {
+      try losses.requireNone(orAdd: "--delete-emptydir-data")
+    }
     guard !change.isDryRun else {
       return report(ProgressLine(output: lines.joined(separator: "\n")))
     }
@@ -166,6 +175,7 @@ struct TransferOperation: FeatureOperation {
       var change = VolumeChange(.move, claims: own.map(\.claim))
       change.node = node
       change.isForced = true
+      change.deletesEmptyDirs = true
       change.reason = "the scheduler did not place its pods"
       do { try await run(change, actor: actor, report: report) } catch {
         throw Failure("\(reason), and the way back to \(node) has failed: \(error)")

@@ -51,6 +51,13 @@ package struct TransferCheck: Sendable {
     ending(on: nil).filter { $0.metadata.isOwned(by: "Job") }.map(\.fullName)
   }
 
+  /// The ending pods whose `emptyDir` still has its files, and loses them.
+  package var endingPodsWithEmptyDir: [String] {
+    ending(on: nil).filter {
+      $0.hasEmptyDir && !$0.metadata.isEnding && !Member.isGone($0.spec.nodeName, in: cluster)
+    }.map(\.fullName)
+  }
+
   /// How many of the ending pods get a successor for certain. That of a Job may have been the last.
   package var returningPodCount: Int {
     ending(on: nil).count { $0.hasController && !$0.metadata.isOwned(by: "Job") }
