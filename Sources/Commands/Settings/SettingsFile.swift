@@ -2,7 +2,6 @@
 
 import Basics
 import Membership
-import Replay
 
 enum SettingsFile {
   /// Returns the recorded settings that `muster set` takes, sorted by key. The same cluster takes

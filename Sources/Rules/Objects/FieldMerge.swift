@@ -7,7 +7,7 @@ package import Basics
 package struct FieldMerge {
   /// What the API server fills in is no edit.
   private static let serverDefaults: JSONValue = [
-    "terminationMessagePolicy": "File", "successThreshold": 1,
+    "terminationMessagePolicy": "File", "successThreshold": 1, "revisionHistoryLimit": 10,
   ]
 
   /// The fields that muster would change, and that somebody has given another value.

@@ -156,6 +156,41 @@ extension ControllerCase {
     #expect(bench.alerts.contains { $0.contains("image") })
   }
 
+  @Test("Only a Secret has a flag's password, and the pods are as before once the flag is gone")
+  func secretFlag() async throws {
+    let bench = try ControllerBench(.ingress)
+    var spec: JSONValue { bench[Kinds.DaemonSet.self, ingressName]?.body["spec"] ?? .null }
+    let key = "traefik.providers.redis.password"
+    bench.start()
+    try await bench.settle()
+    let before = spec
+    try bench.api.edit(Manifest<Kinds.DaemonSet>.self, ingressName) {
+      $0.body["spec"]["revisionHistoryLimit"] = 10
+    }
+    bench.host.state.settings[key] = "hush"
+    try await bench.settle()
+    let container = spec["template"]["spec"]["containers"].elements[0]
+    let variable = try #require(container["env"].elements.first)["name"].text
+    #expect(container["args"].elements.last?.text == "--providers.redis.password=$(\(variable))")
+    let secret = bench[Kinds.Secret.self, ingressName + "-flags"]
+    #expect(secret?.body["stringData"][variable] == "hush" && spec["revisionHistoryLimit"] == 0)
+    #expect(bench.api.all.values.count { "\($0)".contains("hush") } == 1)
+
+    bench.host.state.settings[key] = nil
+    try await bench.settle()
+    #expect(spec == before && bench[Kinds.Secret.self, ingressName + "-flags"] == nil)
+  }
+
+  @Test("A new password replaces the pods of the ingress")
+  func newSecret() {
+    let references = ([1, 2] as [UInt64]).map { index in
+      var setup = KubernetesSetup()
+      setup.settings["traefik.providers.redis.password"] = .init("hush\(index)", at: index)
+      return TraefikSecrets(in: setup).reference(to: "providers.redis.password")
+    }
+    #expect(references[0] != references[1])
+  }
+
   @Test("The ingress restarts at each stage of a new CA")
   func ingressCA() async throws {
     let bench = try ControllerBench(.ingress)

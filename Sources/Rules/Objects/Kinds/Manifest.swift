@@ -120,6 +120,10 @@ package enum Kinds {
       "RoleBinding", resource: "rolebindings", apiVersion: rbac)
   }
 
+  package enum Secret: ManifestKind {
+    package static let kind: ObjectKind = KeySecret.kind
+  }
+
   package enum Service: ManifestKind {
     package static let kind: ObjectKind = Rules.Service.kind
   }

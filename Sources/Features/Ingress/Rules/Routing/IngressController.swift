@@ -48,6 +48,7 @@ package struct IngressController: Controller {
     if objects.isWanted, api == nil { return condition.note(nil, &pass) }
     OwnRoutes.keepObjects(objects, api: api, &pass)
     let pod = TraefikPod(cluster: pass.cluster, providers: providers, objects: objects, api: api)
+    pod.secrets.keepSecret(objects, &pass)
     let existing = sets.first { _ in true }?.body ?? .null
     guard let placement = IngressPlacement(replacing: existing, &pass) else {
       return condition.note(nil, &pass)

@@ -87,6 +87,8 @@ package struct TraefikPod {
     return all.compactMap { $0["spec"]["containers"].elements.first?["args"].elements.map(\.text) }
   }
 
+  var secrets: TraefikSecrets { TraefikSecrets(in: cluster.setup) }
+
   private var arguments: [String] {
     var flags = Self.furtherFlags.merging(Self.firstFlags.map { ($0, $1) }) { own, _ in own }
     let chosen = TraefikFlags(in: cluster.setup).all
@@ -108,7 +110,7 @@ package struct TraefikPod {
         continue
       }
       flags[key] = nil
-      flags[flag.name] = flag.value
+      flags[flag.name] = secrets.reference(to: flag.name) ?? flag.value
     }
     let redirect = "entrypoints.web.http.redirections.entrypoint"
     if let target = chosen[redirect + ".to"] {
@@ -168,8 +170,12 @@ package struct TraefikPod {
       // the kubelet. It gets four seconds more than the standard one.
       container["readinessProbe"]["successThreshold"] = 3
     }
+    if !secrets.isEmpty { container["env"] = secrets.environment }
     var pod = template.merged(with: placement)
     pod["spec"]["volumes"] = .array(volumes)
-    return objects.daemonSet(container: container, pod: pod)
+    var fields = objects.daemonSet(container: container, pod: pod)
+    // Viewers also read the earlier revisions, whose arguments may have the values.
+    if !secrets.isEmpty { fields["spec"]["revisionHistoryLimit"] = 0 }
+    return fields
   }
 }
