@@ -106,7 +106,7 @@ package struct KubernetesAdministrator: NodeOperation {
       try await SettingsInstaller(agent).append(
         .userAdded(user), actor: actor, reason: request.reason)
     }
-    await anticipate(.create, of: user)
+    try await bind(user)
     let pem = try ca.certify(user.commonName, names: [], until: min(end, user.expires))
     let text = KubernetesFiles.kubeconfig(
       server: server, ca: ca.certificatePEM, pem: pem)
@@ -147,6 +147,22 @@ package struct KubernetesAdministrator: NodeOperation {
       throw Failure("Kubernetes refuses the binding of the user \(user.name)")
     }
     return ConfigUser(commonName: user.commonName, expires: user.expires.seconds)
+  }
+
+  /// Gives a user the rights. `AccessController` makes no binding in a namespace.
+  private func bind(_ user: KubernetesUser) async throws {
+    guard !user.namespaces.isEmpty else {
+      await anticipate(.create, of: user)
+      return
+    }
+    for binding in user.bindings {
+      do {
+        try await insisting { _ = try await $0.perform(ObjectWrite(.create, binding)) }
+      } catch {
+        let namespace = binding.metadata.namespace
+        throw Failure("\(user.name) has no rights in \(namespace): \(error). Repeat the command")
+      }
+    }
   }
 
   /// Turns Pod Security on before a user can write. `TeamController` keeps it on.

@@ -24,7 +24,7 @@ struct UserCommand: AsyncParsableCommand {
         take over the nodes.
 
         To renew a kubeconfig, repeat the command. The earlier one works until its own end, and \
-        muster user revoke ends both.
+        muster user revoke ends both. Rights in a namespace end with that namespace.
 
         Examples:
 

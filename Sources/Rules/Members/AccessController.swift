@@ -83,22 +83,24 @@ struct AccessController: Controller {
       "give \(member.name) its rights", steps: [.write(.create, role), .write(.create, binding)])
   }
 
+  /// Only `muster user add` makes a binding in a namespace. That binding ends with the namespace,
+  /// because a later one of the same name may be another team's.
   private func planUsers(_ bindings: ObjectList<ClusterRoleBinding>, _ pass: inout ControllerPass) {
-    keepUsers(in: bindings, &pass) { _ in true }
+    deleteRevoked(among: bindings, &pass)
+    let users = pass.cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }
+    for user in users where user.namespaces.isEmpty {
+      for binding in user.bindings where bindings[binding.fullName] == nil {
+        pass.change("give the user \(user.name) the rights", .write(.create, binding))
+      }
+    }
     // The admin of a team can take muster's label off a binding.
-    guard let bindings = pass.list(RoleBinding.all) else { return }
-    let hasTeams = pass.cluster.setup.users.values.contains { !$0.value.namespaces.isEmpty }
-    let namespaces = hasTeams ? pass.list(Namespace.all) : nil
-    keepUsers(in: bindings, &pass) { namespaces?[$0]?.metadata.isEnding == false }
+    if let bindings = pass.list(RoleBinding.all) { deleteRevoked(among: bindings, &pass) }
   }
 
-  /// Keeps the users' bindings of one kind.
-  /// - Parameter exists: returns whether a namespace takes new objects.
-  private func keepUsers<Binding>(
-    in bindings: ObjectList<Binding>, _ pass: inout ControllerPass, exists: (String) -> Bool
+  private func deleteRevoked<Binding>(
+    among bindings: ObjectList<Binding>, _ pass: inout ControllerPass
   ) {
-    let users = pass.cluster.setup.users.values.map(\.value).sorted { $0.name < $1.name }
-    let valid = Set(users.flatMap(\.bindings).map(\.fullName))
+    let valid = pass.cluster.setup.userBindings
     for binding in bindings where binding.metadata.name.hasPrefix(Self.userPrefix) {
       let id = binding.metadata.name.dropFirst(Self.userPrefix.count)
       guard id.count == 16, UInt64(id, radix: 16) != nil, !valid.contains(binding.fullName) else {
@@ -108,12 +110,6 @@ struct AccessController: Controller {
         "delete the binding \(binding.fullName) of a revoked user", steps: Self.removal(of: binding)
       )
     }
-    for user in users {
-      for case let binding as Binding in user.bindings
-      where bindings[binding.fullName] == nil && exists(binding.metadata.namespace) {
-        pass.change("give the user \(user.name) the rights", .write(.create, binding))
-      }
-    }
   }
 
   /// A binding that a finalizer keeps still gives its rights.
@@ -121,6 +117,13 @@ struct AccessController: Controller {
     var free = binding
     free.metadata.finalizers = []
     return [free == binding ? .write(.delete, binding) : .write(.update(from: binding), free)]
+  }
+}
+
+extension KubernetesSetup {
+  /// The full names of the bindings of all users that are not revoked.
+  package var userBindings: Set<String> {
+    Set(users.values.flatMap(\.value.bindings).map(\.fullName))
   }
 }
 

@@ -73,6 +73,34 @@ def check_viewer(server: Machine) -> None:
         refused(f"a viewer cannot: {words}", server, f"{viewer} {words}", "Forbidden")
 
 
+def check_secret_flag(cluster: Cluster, server: Machine) -> None:
+    # Inside a cluster, Traefik does not use this token.
+    flag = "providers.kubernetesingress.token"
+    viewer = f"{KUBECTL} --kubeconfig /root/view.conf"
+    commands = "cat /proc/[0-9]*/cmdline | tr '\\0' ' ' || true"
+    for password in "hush-first", "hush-second":
+        cluster.type(server, f"muster set traefik.{flag}={password}")
+        expect("Traefik gets a password", server, commands, f"--{flag}={password}")
+    seen = server.shell(f"{viewer} -n kube-system get daemonsets,pods,controllerrevisions,configmaps -o yaml")
+    require("a viewer sees the flag, and no password", flag in seen and "hush-" not in seen)
+
+
+def check_reused_name(server: Machine) -> None:
+    """The user bob has the namespace `other`."""
+    read = f"{KUBECTL} --kubeconfig /root/other.conf get secrets"
+    server.shell("muster kubectl delete namespace other")
+    wait_until("an undo", lambda: server.shell("muster undo namespace/other --yes"), pause=1)
+    expect("an undo brings a team's rights back", server, read)
+    server.shell("muster kubectl delete namespace other; muster kubectl create namespace other")
+    stray = f"--namespace other rolebinding muster:user:{1:016x}"
+    server.shell(f"muster kubectl create {stray} --clusterrole view")
+    # With that, the controller has seen the new namespace.
+    wait_until("the end of a stray binding", lambda: not server.shell(f"muster kubectl get {stray} --ignore-not-found"))
+    refused("a team has no rights in a later namespace of its name", server, read, "Forbidden")
+    server.shell("muster user add bob --role admin --namespace other >/dev/null")
+    expect("until the user is added again", server, read)
+
+
 def check_team(cluster: Cluster, server: Machine) -> None:
     add = "muster user add bob --role admin --namespace other"
     refused("a team needs its namespace", server, add, "muster kubectl create namespace other")
@@ -203,9 +231,11 @@ def check_worker(cluster: Cluster, server: Machine, worker: Machine) -> None:
 def check_each_party(cluster: Cluster) -> None:
     server, worker = cluster.machines
     check_viewer(server)
+    check_secret_flag(cluster, server)
     check_lan(cluster)
     check_second_address(cluster)
     check_team(cluster, server)
+    check_reused_name(server)
     check_pod(server, worker)
     for machine in cluster.machines:
         check_local_user(machine)

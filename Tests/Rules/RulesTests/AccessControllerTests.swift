@@ -85,25 +85,23 @@ extension ControllerCase {
     #expect(advice?.hasSuffix("kubectl uncordon n1") == true)
   }
 
-  @Test("A team has its role only in its namespaces, and no finalizer outlasts a revocation")
+  @Test("A team gets no rights in a new namespace, and no finalizer outlasts a revocation")
   func team() async throws {
     let bench = try ControllerBench(.access)
     var user = KubernetesUser(id: 5, name: "ann", role: .admin, expires: .now)
-    user.namespaces = ["later", "shop"]
+    user.namespaces = ["reused", "shop"]
     var roles: [String] {
       bench.api.all.filter { $0.key.contains("muster:user:") }.values
         .map { "\($0["metadata"]["namespace"].text) \($0["roleRef"]["name"].text)" }.sorted()
     }
-    try bench.api.put(Namespace(named: "shop"))
+    for name in user.namespaces { try bench.api.put(Namespace(named: name)) }
+    var binding = try #require(user.bindings[1] as? RoleBinding)
+    binding.metadata.finalizers = ["example.com/stay"]
+    try bench.api.put(binding)
     bench.host.state.setup.users["ann"] = .init(user, at: 1)
     bench.start()
     try await bench.settle()
     #expect(roles == ["shop admin"])
-    try bench.api.put(Namespace(named: "later"))
-    let name = user.bindings[1].fullName
-    try bench.api.edit(RoleBinding.self, name) { $0.metadata.finalizers = ["example.com/stay"] }
-    try await bench.settle()
-    #expect(roles == ["later admin", "shop admin"])
     bench.host.state.setup.users = [:]
     try await bench.settle()
     #expect(roles == [] && bench.api.writes.contains { $0.hasPrefix("update rolebindings") })

@@ -51,6 +51,7 @@ struct UndoSurvey {
     let log = try await HistoryReader.open(agent.directory, file: nil, precheck: .none).history
     let cluster = try log.state(at: log.head)
     facts.floatingAddresses = Set(cluster.setup[\.pool]?.hosts.map(\.description) ?? [])
+    facts.userBindings = cluster.setup.userBindings
     facts.hasBackups = cluster.setup[\.backupTarget] != nil
     var plan = try UndoPlan(for: target.key, facts, onlyClaims: onlyClaims)
     var places: [String: String] = [:]

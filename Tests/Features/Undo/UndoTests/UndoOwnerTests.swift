@@ -158,6 +158,18 @@ struct UndoOwnerTests {
     #expect(throws: (any Error).self) { try plan("jobs/shop/over", then: then) }
   }
 
+  @Test("A namespace comes back with the rights of its users, except for revoked ones")
+  func users() throws {
+    let paths = ["namespaces/shop", "rolebindings/shop/muster:user:1"]
+    var facts = UndoPlan.Facts()
+    for path in paths + ["rolebindings/shop/muster:user:2"] {
+      facts.then[key(path)] = StoredObject(object(path))
+    }
+    facts.servedVersions = ["v1"]
+    facts.userBindings = ["shop/muster:user:1"]
+    #expect(try UndoPlan(for: key(paths[0]), facts).keys == paths.map(key))
+  }
+
   @Test("The plan names every object that comes back")
   func allNames() throws {
     let bindings = (1...9).map { ("rolebindings/shop/b\($0)", object("\($0)")) }

@@ -20,6 +20,8 @@ package struct UndoPlan: Sendable {
     package var lostVolumes: [String: String] = [:]
     /// The addresses that only one Service can have.
     package var floatingAddresses: Set<String> = []
+    /// The full names of the bindings of muster's users. That of a revoked user stays deleted.
+    package var userBindings: Set<String> = []
     package var hasBackups: Bool = false
     package var time: Timestamp = .init(milliseconds: 0)
 
@@ -195,7 +197,9 @@ package struct UndoPlan: Sendable {
     case "events", "nodes", "csinodes", "ipaddresses", "volumeattachments": return true
     case "pods", "endpointslices": return object?.hasController == true
     case "clusterrolebindings": return key.parts.name.hasPrefix("muster:")
-    case "rolebindings": return key.parts.name.hasPrefix("muster:user:")
+    case "rolebindings":
+      return key.parts.name.hasPrefix("muster:user:")
+        && !facts.userBindings.contains("\(key.parts.namespace)/\(key.parts.name)")
     case "endpoints":
       let service = ObjectKey("services", in: key.parts.namespace, named: key.parts.name)
       return facts.then[service]??.message[2].all(2).isEmpty == false
