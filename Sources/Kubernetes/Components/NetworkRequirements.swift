@@ -56,6 +56,11 @@ package struct NetworkRequirements: Sendable {
         services: spec.services,
         allowed: SettingTable.rows.podFirewallExceptions.value(in: settings))
     }
+    if SettingTable.rows.podIsolation.value(in: settings) {
+      spec.isolation = PodIsolation(
+        services: spec.services,
+        allowed: SettingTable.rows.podIsolationExceptions.value(in: settings))
+    }
     spec.hasPolicies = hasPolicies
     spec.hasProbes = hasProbes
     spec.mtu = settings[SettingKey.podMTU].flatMap { Int($0) }

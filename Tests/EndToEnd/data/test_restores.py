@@ -28,6 +28,32 @@ allowVolumeExpansion: true
 ---""" + notes.OBJECTS.replace("{name: data}", "{name: data, labels: {app: notes}}").replace(
     "{storage: 1Gi}}", "{storage: 10Gi}}, storageClassName: kept"
 )
+# Gives the pod of the notes an emptyDir, and has it call an address all the time.
+CALLER = """
+spec:
+  template:
+    spec:
+      volumes: [{name: scratch, emptyDir: {}}]
+      containers:
+        - name: notes
+          args: [sh, -c, "/busybox httpd -h /data; while :; do /busybox wget -T 1 ADDRESS:9; /busybox sleep 1; done"]
+"""
+# Objects whose pods would use the machine's own network. No node takes those pods.
+IDLE_POD = "nodeSelector: {absent: node}, containers: [{name: main, image: 'busybox:lab'}]"
+TEMPLATE = f"{{metadata: {{labels: {{app: out}}}}, spec: {{hostNetwork: true, {IDLE_POD}}}}}"
+JOB = f"{{template: {{spec: {{restartPolicy: Never, hostNetwork: true, {IDLE_POD}}}}}}}"
+WORKLOAD = f"{{selector: {{matchLabels: {{app: out}}}}, template: {TEMPLATE}}}"
+SHARE = "nfs: {server: 192.0.2.1, path: /real}"
+OUTREACHING = "\n---\n".join(
+    f"{{apiVersion: {version}, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}"
+    for version, kind, name, spec in (
+        ("v1", "PersistentVolume", "share", f"{{accessModes: [ReadWriteMany], capacity: {{storage: 1Gi}}, {SHARE}}}"),
+        ("v1", "Pod", "outreaching", f"{{volumes: [{{name: real, {SHARE}}}], {IDLE_POD}}}"),
+        ("batch/v1", "Job", "outreaching", JOB),
+        ("batch/v1", "CronJob", "outreaching", f"{{schedule: '@yearly', jobTemplate: {{spec: {JOB}}}}}"),
+        *(("apps/v1", kind, "outreaching", WORKLOAD) for kind in ("Deployment", "DaemonSet", "StatefulSet")),
+    )
+)
 # A pod beside which that of the notes must not run.
 RIVAL = """
 apiVersion: v1
@@ -198,6 +224,8 @@ def test_rehearsal(cluster: Cluster) -> None:
     server, spare = cluster.machines[0], Machine("n5")
     server.shell(f"muster kubectl cordon {cluster.worker.name}")
     notes.deploy(server, "real")
+    server.shell(f"{notes.KUBECTL} patch deployment notes --patch '{CALLER.replace('ADDRESS', server.address)}'")
+    server.shell(f"{notes.KUBECTL} rollout status deployment notes; {notes.KUBECTL} create -f -", stdin=OUTREACHING)
     notes.begin_backups(server)
     server.shell(f"muster kubectl uncordon {cluster.worker.name}")
     spare.make(has_own_disk=True)
@@ -216,13 +244,25 @@ def test_rehearsal(cluster: Cluster) -> None:
     shutil.copytree(TARGET, copy := TARGET.with_name("copy"))
     copied = sorted(copy.rglob("*"))
     restore = f"muster restore /shared/copy --rehearsal --key-file /root/backup.key --from {mirror.ADDRESS}"
-    cluster.type(spare, f"{restore} && systemctl enable --now muster")
+    expect("it names what it leaves out", spare, restore, "persistentvolumes/share", "cronjobs/outreaching -n notes")
+    spare.shell("systemctl enable --now muster")
     notes.require("the application runs in the rehearsal", spare, "real")
     notes.write(spare, "rehearsal")
     refused("it takes no backups", spare, "muster backup", "rehearsal")
     expect("it reads the copy that it was given", spare, "muster get backup.to", "/shared/copy")
     require("both targets are as they were", sorted(TARGET.rglob("*")) == files and sorted(copy.rglob("*")) == copied)
     expect("no packet went to an old node", spare, "nft list table inet count", "packets 0 ")
+    kinds = "pv,pods,deployments,replicasets,daemonsets,statefulsets,cronjobs,jobs"
+    names = spare.shell(f"{notes.KUBECTL} get {kinds} -o name")
+    require(f"nothing has a way around the firewall: {names}", "outreaching" not in names and "share" not in names)
+    outside = f"{notes.IN_POD} wget -q -T 5 -O /dev/null {server.address}:10256/healthz"
+    refused("a pod reaches nothing outside", spare, outside, "refused")
+    cluster.type(spare, f"muster set pod-isolation.allow={server.address}/32")
+    wait_until("an admitted network", lambda: spare.shell(outside), pause=1)
     spare.scrap()
     notes.require("the real application is as it was", server, "real")
+    server.shell(f"{notes.KUBECTL} delete -f -", stdin=OUTREACHING)
     expect("and its cluster is healthy", server, "muster health")
+    restore = f"muster volume restore {notes.CLAIM} --yes"
+    refused("a restore deletes no emptyDir unasked", server, restore, "add --delete-emptydir-data")
+    expect("but with that flag", server, f"{restore} --delete-emptydir-data", "is restored on")

@@ -34,6 +34,13 @@ package struct SettingTable: Sendable {
   package let podFirewallExceptions = SettingRow(
     "pod-firewall.allow", .networks, restarts: [.kubelet], since: "0.8.0",
     help: "the networks that reach pods and ClusterIPs all the same", page: "Tasks/Security.md")
+  package let podIsolation = SettingRow(
+    "pod-isolation", .onOff, default: "off", restarts: [.kubelet], since: "0.8.0",
+    help: "whether pods reach nothing outside the cluster; a rehearsal turns it on",
+    page: "Tasks/Restore.md")
+  package let podIsolationExceptions = SettingRow(
+    "pod-isolation.allow", .networks, restarts: [.kubelet], since: "0.8.0",
+    help: "the networks that pods reach all the same", page: "Tasks/Restore.md")
   package let cniPlugins = SettingRow(
     "cni-plugins", .archive(madeBy: "muster enable cni-plugins"), restarts: [.containerd],
     help: "the standard CNI plugins, for other networks", page: "Tasks/AddOns.md")

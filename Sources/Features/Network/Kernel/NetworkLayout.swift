@@ -117,6 +117,8 @@ package struct NetworkLayout: Equatable, Sendable {
   var uplink: String?
   /// Nil if every machine may reach the pods.
   var firewall: PodFirewall?
+  /// Nil if the pods may reach every machine.
+  var isolation: PodIsolation?
   /// What firewalld accepts from the node's link; nil unless muster has to keep pods from the rest.
   var openings: [String]?
   private let link: AddressRange
@@ -248,7 +250,10 @@ package struct NetworkLayout: Equatable, Sendable {
         ["\(tunnel) \(outer) saddr @members \(toHost)accept", "\(tunnel) drop"] + closedPorts
       ),
       // A pod's packets would have a member's address there.
-      ("forwarded", "filter hook forward priority -10", ["\(tunnel) \(outer) daddr @members drop"]),
+      (
+        "forwarded", "filter hook forward priority -10",
+        ["\(tunnel) \(outer) daddr @members drop"] + (isolation?.rules(for: self) ?? [])
+      ),
       ("translated", "nat hook postrouting priority 101", masquerade),
       // Before kube-proxy masquerades.
       (

@@ -11,6 +11,7 @@ package struct NetworkSpec: Equatable, Sendable {
   package var ranges: PodRanges
   package var services: [AddressRange] = []
   package var firewall: PodFirewall?
+  package var isolation: PodIsolation?
   package var alwaysTunnels: Bool
   package var plugins: NetworkPlugins
   /// The settings `network-policy`, `probes` and `pod-mtu`.
@@ -150,7 +151,7 @@ package struct NodeNetwork: Sendable {
     else { return }
     try save()
     let link = try await KernelNetwork.link(with: new.host)
-    (new.uplink, new.firewall) = (link?.ifname, spec.firewall)
+    (new.uplink, new.firewall, new.isolation) = (link?.ifname, spec.firewall, spec.isolation)
     new.openings = try await Firewalld.openings(to: spec.ranges.whole, link: link?.ifname)
     let isNew = new != layout
     // A step of a switch must not disturb the probes that prove it.

@@ -39,7 +39,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
   var acceptLoss = false
   @Flag(help: "Restore although control-plane nodes of the old cluster still run.")
   var force = false
-  @Flag(help: "Only try the backup: write to no target, and call no node of the old cluster.")
+  @Flag(help: "Only try the backup: write to no target, and keep the pods inside the cluster.")
   var rehearsal = false
   @OptionGroup var optionsFile: ConfigFileOption
   @OptionGroup var node: AgentFlags<Self>
@@ -91,8 +91,8 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
     }
     if rehearsal {
       report(
-        "warning: the applications run here, too, and reach what they always do: mail servers, "
-          + "NFS, other databases")
+        "note: the pods reach nothing outside this cluster. To admit a network: muster set "
+          + "pod-isolation.allow=NETWORK")
     }
     Terminal.out(
       """

@@ -71,6 +71,22 @@ import Testing
       ])
   }
 
+  @Test("Isolated pods reach peers, the API, pods and named networks, and no other Service's ends")
+  func isolation() throws {
+    var own = try layout(nodes[0], "10.244.0.0/16,fd00:10:244::/56")
+    own.isolation = PodIsolation(
+      services: try #require(AddressRange.list("10.96.0.0/16,fd00:10:96::/112")),
+      allowed: try #require(AddressRange.list("192.168.1.0/24")))
+    let rules = try #require(own.chains.first { $0.name == "forwarded" }).rules
+    #expect(
+      rules.dropFirst() == [
+        "ct state established,related accept", "ip daddr @members accept",
+        "ct original ip daddr 10.96.0.1 accept", "ip daddr 10.244.0.0/16 accept",
+        "ip6 daddr fd00:10:244::/56 accept", "ip daddr 192.168.1.0/24 accept",
+        "ip saddr 10.244.0.0/16 counter reject", "ip6 saddr fd00:10:244::/56 counter reject",
+      ])
+  }
+
   @Test("What is replaced is never deleted, and a neighbour comes before its route")
   func commands() throws {
     var moved = nodes[1]

@@ -19,7 +19,7 @@ package struct RestoredContent {
   private let whole: InitialNodeFiles.FirstDatastore
   /// Whether the old cluster goes on, and must not hear of this one.
   package var isRehearsal: Bool = false
-  /// Values that replace those of the old cluster. They must restart no component.
+  /// Values that replace those of the old cluster. The components first start with them.
   package var settings: [Setting] = []
   private let moves: [(from: String, to: String)]
 

@@ -59,20 +59,23 @@ extension CheckedBackup {
     reportSize(report)
     // Nothing refuses the restore from here on. If it fails, the operator has to repeat it.
     isUnfinished = true
+    let rehearsal = isRehearsal ? Rehearsal() : nil
     var restored = RestoredContent(
       history: hasHistory ? "\(unpacked.path)/\(history.name)" : nil,
       signer: oldIdentity(in: unpacked, report),
       release: manifest.kubernetes.flatMap { KubernetesRelease($0) },
       hasDatastore: manifest.hasDatastore,
-      objects: try unpackObjects(into: unpacked).map { file in { try file.load($0) } },
-      moves: moves)
+      objects: try unpackObjects(into: unpacked).map { file in
+        { load in try file.load { try load(rehearsal?.part($0) ?? $0) } }
+      }, moves: moves)
     restored.isRehearsal = isRehearsal
-    restored.settings = changes
+    restored.settings = changes + (isRehearsal ? Rehearsal.settings : [])
     let node = try await ClusterSeeder.restore(
       restored, settings, holding: lock,
       reason: "\(isRehearsal ? "a rehearsal with" : "restored from") the backup of \(manifest.time)"
     )
     isUnfinished = false
+    for note in rehearsal?.notes ?? [] { report(note) }
     reportOldAddresses(in: directory, besides: node.address, report)
     if let release = directory.inheritedRelease {
       report(
