@@ -36,7 +36,7 @@ spec:
       volumes: [{name: scratch, emptyDir: {}}]
       containers:
         - name: notes
-          args: [sh, -c, "/busybox httpd -h /data; while :; do /busybox wget -T 1 ADDRESS:9; /busybox sleep 1; done"]
+          args: [sh, -c, "/busybox httpd -h /data; while :; do /busybox wget ADDRESS:9; /busybox sleep 1; done"]
 """
 # Objects whose pods would use the machine's own network. No node takes those pods.
 IDLE_POD = "nodeSelector: {absent: node}, containers: [{name: main, image: 'busybox:lab'}]"
@@ -255,7 +255,7 @@ def test_rehearsal(cluster: Cluster) -> None:
     kinds = "pv,pods,deployments,replicasets,daemonsets,statefulsets,cronjobs,jobs"
     names = spare.shell(f"{notes.KUBECTL} get {kinds} -o name")
     require(f"nothing has a way around the firewall: {names}", "outreaching" not in names and "share" not in names)
-    outside = f"{notes.IN_POD} wget -q -T 5 -O /dev/null {server.address}:10256/healthz"
+    outside = f"{notes.IN_POD} timeout 5 /busybox wget -q -O /dev/null {server.address}:10256/healthz"
     refused("a pod reaches nothing outside", spare, outside, "refused")
     cluster.type(spare, f"muster set pod-isolation.allow={server.address}/32")
     wait_until("an admitted network", lambda: spare.shell(outside), pause=1)
