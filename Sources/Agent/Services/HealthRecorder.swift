@@ -40,7 +40,7 @@ final class HealthRecorder: NodeService {
 
   private func currentHealth() async -> Health {
     do {
-      return try await LocalClient(directory).call(API.health, timeout: .seconds(20)).health
+      return try await LocalClient(directory).call(API.health, timeout: .seconds(20))
     } catch {
       return Health(noAgent: "\(error)")
     }

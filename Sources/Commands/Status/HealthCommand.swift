@@ -35,33 +35,33 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
     let deadline = Deadline(after: timeout)
     var report = HealthPrinter(isSpoken: output.format == .pretty)
     while true {
-      let answer = try await currentHealth()
-      let isLast = !wait || answer.healthy || deadline.hasPassed
-      report.show(answer, isLast: isLast)
+      let health = try await currentHealth()
+      let isLast = !wait || health.isGood || deadline.hasPassed
+      report.show(health, isLast: isLast)
       guard isLast else {
         try await Task.sleep(for: .milliseconds(300))
         continue
       }
       if output.format != .pretty {
-        Terminal.out(try answer.rendered(yaml: output.format == .yaml))
+        Terminal.out(try health.rendered(yaml: output.format == .yaml))
       }
-      if answer.healthy { return }
+      if health.isGood { return }
       guard wait else { throw ExitCode.failure }
-      let pending = answer.health.assertions.filter { !$0.holds }.map(\.what)
+      let pending = health.assertions.filter { !$0.holds }.map(\.what)
       throw Failure("timed out waiting for \(pending.joined(separator: "; for "))", .timedOut)
     }
   }
 
   /// Returns the present health. An agent that is not running or still starting is an answer too.
-  private func currentHealth() async throws -> HealthAnswer {
+  private func currentHealth() async throws -> Health {
     do {
       return try await agent.client.call(API.health, timeout: .seconds(15))
     } catch let error as NotRunning {
-      return .noAgent(error.line)
+      return Health(noAgent: error.line)
     } catch let error as APIError where wait && error.exitCode.mayPass {
-      return .noAgent(error.error)
+      return Health(noAgent: error.error)
     } catch let failure as Failure where wait && failure.exitCode == .timedOut {
-      return .noAgent("it did not answer within 15 s")
+      return Health(noAgent: "it did not answer within 15 s")
     }
   }
 
@@ -73,9 +73,9 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
     var printed = 0
     var isOpen = false
 
-    mutating func show(_ answer: HealthAnswer, isLast: Bool) {
+    mutating func show(_ health: Health, isLast: Bool) {
       guard isSpoken else { return }
-      let lines = answer.health.assertions
+      let lines = health.assertions
       if isOpen { Terminal.out("\r\u{1b}[2K") }
       isOpen = false
       while printed < lines.count, isLast || lines[printed].holds {
@@ -83,8 +83,7 @@ struct HealthCommand: AsyncParsableCommand, ReportsFaultTolerance {
         printed += 1
       }
       if isLast {
-        return Terminal.out(
-          screen.marked(answer.health.verdict, answer.healthy ? .good : .failed) + "\n")
+        return Terminal.out(screen.marked(health.verdict, health.isGood ? .good : .failed) + "\n")
       }
       // A condition that held before may fail now.
       if let open = lines.first(where: { !$0.holds }), let width = screen.width {

@@ -60,9 +60,9 @@ package struct HealthFacts: Sendable {
   }
 }
 
-/// The result of `muster health`.
-package struct Health: Hashable, Sendable {
-  package struct Assertion: Hashable, Sendable {
+/// The result of `muster health`: the answer to `GET /v1/health`, and what `-o json` prints.
+package struct Health: Codable, Hashable, Sendable {
+  package struct Assertion: Codable, Hashable, Sendable {
     /// A stable identifier.
     package var id: String
     /// The text after "waiting for".
@@ -72,6 +72,12 @@ package struct Health: Hashable, Sendable {
     package var detail: String
     /// Its failures one by one, without those of conditions; nil unless it can tell them apart.
     package var alerts: [Alert]?
+
+    private enum CodingKeys: String, CodingKey {
+      case id
+      case what = "waitingFor"
+      case holds, detail, alerts
+    }
 
     package init(id: String, what: String, holds: Bool, detail: String, alerts: [Alert]? = nil) {
       self.id = id
@@ -131,7 +137,6 @@ package struct Health: Hashable, Sendable {
     }
   }
 
-  /// Creates a result that another node has judged.
   package init(_ assertions: [Assertion]) { self.assertions = assertions }
 
   /// Creates the result for an agent that does not answer.
@@ -140,6 +145,13 @@ package struct Health: Hashable, Sendable {
       Assertion(
         id: id, what: what, holds: false,
         detail: id == "agent" ? reason : "unknown, the agent does not answer")
+    }
+  }
+
+  /// Adds a note to an assertion without changing its result.
+  package mutating func note(_ text: String, at id: String) {
+    for index in assertions.indices where assertions[index].id == id {
+      assertions[index].detail += "; \(text)"
     }
   }
 }
@@ -353,34 +365,4 @@ extension HealthFacts {
       ? (true, "\(counted(ownWorkers.count, "worker")) at index \(cluster.endpointIndex)")
       : (false, problems.joined(separator: "; "))
   }
-}
-
-extension Health {
-  /// The lines that `muster health` prints.
-  package var text: String { assertions.map { $0.line + "\n" }.joined() + verdict + "\n" }
-
-  /// The last line.
-  package var verdict: String {
-    let failing = assertions.count { !$0.holds }
-    return failing == 0
-      ? "healthy: all \(assertions.count) hold"
-      : "NOT HEALTHY: \(failing) of \(assertions.count) fail"
-  }
-}
-
-extension Health.Assertion {
-  /// The line for a result: `waiting for a leader: OK (n1, term 2)`.
-  package var line: String {
-    "waiting for \(what): \(holds ? "OK" : "FAIL")\(detail.isEmpty ? "" : " (\(detail))")"
-  }
-
-  /// Returns the result for a screen: `✓ a leader: n1, term 2` on a terminal.
-  package func line(on screen: Screen) -> String {
-    guard screen.isTerminal else { return line }
-    let title = holds ? screen.marked(what, .good) : screen.marked("waiting for \(what)", .failed)
-    return screen.wrapped(title + (detail.isEmpty ? "" : ": \(detail)"))
-  }
-
-  /// The line while the command still waits.
-  package var progressLine: String { "waiting for \(what): \(holds ? "OK" : detail)" }
 }

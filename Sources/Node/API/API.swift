@@ -25,7 +25,7 @@ package enum API {
 
   package static let status = Get<StatusReport>(.GET, "/v1/status", .member)
   package static let nodes = Get<NodeTable>(.GET, "/v1/nodes", .member)
-  package static let health = Get<HealthAnswer>(.GET, "/v1/health", .member)
+  package static let health = Get<Health>(.GET, "/v1/health", .member)
   package static let endpoints = Get<EndpointsAnswer>(.GET, "/v1/endpoints", .member)
   package static let whatIf = Get<Preview>(.GET, "/v1/what-if", .member)
   package static let policy = Get<PolicySettings>(.GET, "/v1/policy", .member)

@@ -247,7 +247,7 @@ package struct HistoryReader: Sendable {
     // Without an answer, the bundle has no report on health.
     if let health = try? await client.call(API.health, timeout: .seconds(15)) {
       reports.append(
-        report("health", "muster health", health.health.assertions.map { $0.line + "\n" }.joined()))
+        report("health", "muster health", health.assertions.map { $0.line + "\n" }.joined()))
     }
     return reports
   }

@@ -137,6 +137,20 @@ struct StatusViewTests {
     #expect(text.contains("1 of 1 api server ready, release 1.34.3\naddons: dns later ("))
   }
 
+  @Test("of health has the keys of release 0.7.0, in both directions", arguments: [true, false])
+  func healthKeys(holds: Bool) throws {
+    let json = """
+      {"schemaVersion": 1, "healthy": \(holds),
+       "assertions": [{"id": "leader", "waitingFor": "a leader", "holds": \(holds), "detail": "x"}]}
+      """
+    let health = try JSONDecoder().decode(Health.self, from: Data(json.utf8))
+    #expect(health == Health([.init(id: "leader", what: "a leader", holds: holds, detail: "x")]))
+    let objects = try [json, health.rendered(yaml: false)].map {
+      try #require(try JSONSerialization.jsonObject(with: Data($0.utf8)) as? NSDictionary)
+    }
+    #expect(objects[0] == objects[1])
+  }
+
   @Test("says whether another node may be restarted, even if the cluster tolerates no failure")
   func restartable() throws {
     func obstacle(

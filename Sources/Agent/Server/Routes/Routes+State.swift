@@ -145,7 +145,7 @@ extension Routes {
     if case .worker(let worker) = agent.mode {
       let text = try await worker.ask(API.health, as: String.self, timeout: .seconds(8))
       guard worker.isPinned else { return AgentResponse.text(text) }
-      var answer = try JSON.decode(HealthAnswer.self, Array(text.utf8))
+      var answer = try JSON.decode(Health.self, Array(text.utf8))
       answer.note("\(agent.settings.name)'s own list is pinned", at: "workers")
       return try AgentResponse.json(answer)
     }
@@ -166,7 +166,7 @@ extension Routes {
     if Health(facts).isGood, let alert = await WorkloadCheck(agent).alert(in: view.state) {
       facts.alerts.append(alert)
     }
-    return try AgentResponse.json(HealthAnswer(Health(facts)))
+    return try AgentResponse.json(Health(facts))
   }
 }
 
