@@ -67,12 +67,11 @@ package struct MemberQueries: NodeOperation {
                 API.membershipState, at: NodeAddress(peer), timeout: .seconds(1))
             }
             guard let pending = answer??.pending else { return nil }
-            return NodeProblem(
-              name: peer.name, recorded: nil, observed: escapedForDisplay(pending, upTo: 1000))
+            return NodeProblem(node: peer.name, observed: escapedForDisplay(pending, upTo: 1000))
           }
         }
         let problems = await group.reduce(into: [NodeProblem?]()) { $0.append($1) }
-        return problems.compactMap(\.self).sorted { $0.name < $1.name }
+        return problems.compactMap(\.self).sorted { $0.node < $1.node }
       }
     }
   }

@@ -16,16 +16,18 @@ package struct Suspicion: Hashable, Sendable {
   }
 }
 
-/// A node that does not count, or whose recorded and observed states differ.
+/// A row of `status` about a node: what the log records beside what is observed now. The JSON
+/// lists these rows as `troubles`.
 package struct NodeProblem: Codable, Hashable, Sendable {
-  package var name: String
+  /// The name of the node, or the subject of a trouble of the past.
+  package var node: String
   /// The recorded problem; nil if there is none.
   package var recorded: String?
   /// What is observed now; nil without an observation.
   package var observed: String?
 
-  package init(name: String, recorded: String?, observed: String?) {
-    self.name = name
+  package init(node: String, recorded: String? = nil, observed: String?) {
+    self.node = node
     self.recorded = recorded
     self.observed = observed
   }
@@ -34,7 +36,7 @@ package struct NodeProblem: Codable, Hashable, Sendable {
   /// n1: no contact for 3m15s`.
   package var sentence: String {
     let parts = [recorded.map { "recorded: \($0)" }, observed]
-    return "\(name): " + parts.compactMap { $0 }.joined(separator: " · ")
+    return "\(node): " + parts.compactMap { $0 }.joined(separator: " · ")
   }
 
   /// Returns the sentence as a worker's `status` ends with it.
@@ -63,7 +65,7 @@ package struct NodeProblem: Codable, Hashable, Sendable {
       let isSeen = health.map { !$0.unobserved.contains(member.id) } ?? false
       let words = current ?? (isSeen ? contact(member, leads: member.id == cluster.leader) : nil)
       return NodeProblem(
-        name: member.name, recorded: recorded,
+        node: member.name, recorded: recorded,
         observed: words.map { "observed by \(observer): \($0)" })
     }
   }

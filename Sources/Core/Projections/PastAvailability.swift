@@ -98,7 +98,7 @@ extension NodeProblem {
     let words = "\(open.trouble.cause), since \(open.trouble.since.rfc3339)"
     let isRecorded = open.index > 0
     self.init(
-      name: open.trouble.key.subject, recorded: isRecorded ? "\(words) (index \(open.index))" : nil,
+      node: open.trouble.key.subject, recorded: isRecorded ? "\(words) (index \(open.index))" : nil,
       observed: isRecorded ? nil : "not recorded yet: \(words)")
   }
 }

@@ -32,9 +32,7 @@ extension StatusAnswer {
     rollout = report.rollout
     differences = report.differences.isEmpty ? nil : report.differences
     addons = report.addOns
-    troubles = report.problems.map {
-      Problem(node: $0.name, recorded: $0.recorded, observed: $0.observed)
-    }
+    troubles = report.problems
     datastore = report.datastoreCondition
     alerts = (report.datastoreCondition?.alerts ?? []) + report.alerts
     timeAheadMilliseconds = report.timeAhead?.wholeMilliseconds

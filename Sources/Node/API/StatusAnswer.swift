@@ -22,12 +22,6 @@ package struct StatusAnswer: Codable, Sendable {
     /// Whether losing the whole domain would stop the cluster.
     package var critical: Bool
   }
-  /// What is wrong with a node.
-  package struct Problem: Codable, Sendable {
-    package var node: String
-    package var recorded: String?
-    package var observed: String?
-  }
   /// One member, or a node that has left.
   package struct Node: Codable, Sendable {
     package var id: String
@@ -97,7 +91,7 @@ package struct StatusAnswer: Codable, Sendable {
   package var differences: [String]?
   /// The add-ons that are enabled. Left out if the cluster has no settings.
   package var addons: [String]?
-  package var troubles: [Problem]
+  package var troubles: [NodeProblem]
   package var alerts: [Alert]?
   /// Left out for a past state.
   package var datastore: DatastoreCondition?

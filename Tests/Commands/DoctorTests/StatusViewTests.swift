@@ -99,7 +99,7 @@ struct StatusViewTests {
   func reportTravels() throws {
     var report = eventfulReport
     report.basis = .local(sinceLeader: .microseconds(1_234_567))
-    report.workerProblems = [NodeProblem(name: "w1", recorded: nil, observed: "a hook fails")]
+    report.workerProblems = [NodeProblem(node: "w1", observed: "a hook fails")]
     #expect(
       try JSONDecoder().decode(StatusReport.self, from: JSONEncoder().encode(report)) == report)
     let text = try AnswerRenderer.status(report, format: "pretty")
@@ -123,7 +123,7 @@ struct StatusViewTests {
       "kubernetes": {"servers": {"ready": 1, "total": 1}}, "basis": {"confirmed": {}},
       "cluster": "00000000000000c1", "incarnation": 1, "term": 1, "index": 9,
       "time": {"milliseconds": 0}, "leader": "n1", "addOns": ["dns", "later"], "later": true,
-      "problems": [], "workerProblems": [{"name": "w1", "observed": "a hook fails"}],
+      "problems": [], "workerProblems": [{"node": "w1", "observed": "a hook fails"}],
       "alerts": [], "differences": [], "failover": [], "stakes": [],
       "nodes": {"rows": [{"id": "0000000000000001", "name": "n1", "role": 1, "datastoreRole": 1,
         "status": "Ready", "agentStatus": "Ready", "state": "ready", "isLeader": true,

@@ -156,7 +156,7 @@ extension Program {
           #expect(text.hasPrefix("muster is running\n") && text.contains("w1 *"), "\(text)")
           #expect(last.hasPrefix("w1: ") && last.contains("no-such-key"), "\(text)")
         }
-        #expect(try await get("/v1/status").contains(#""workerProblems":[{"name":"w1""#))
+        #expect(try await get("/v1/status").contains(#""workerProblems":[{"node":"w1""#))
         #expect(try await get("/v1/nodes").hasPrefix(#"{"rows":["#))
         for route in ["status?format=pretty", "nodes?format=table"] {
           let painted = try await get("/v1/\(route)&columns=60&colour=1")

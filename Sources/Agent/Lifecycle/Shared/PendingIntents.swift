@@ -3,7 +3,6 @@ import Logging
 import Membership
 package import NodeKit
 import Platform
-package import Projections
 
 /// Reports, cancels and resumes the joins and leaves of this node that have no outcome yet.
 package struct PendingIntents: Sendable {
@@ -13,18 +12,16 @@ package struct PendingIntents: Sendable {
 
   // MARK: For the operator
 
-  /// The joins and leaves that wait for the cluster's decision.
-  package var problems: [NodeProblem] {
+  /// A sentence for each join or leave that waits for the cluster's decision.
+  package var sentences: [String] {
     PendingIntent.allCases.compactMap { kind in
       guard let details = pendingDetails(kind) else { return nil }
       let subject = kind.noun + details
       let cancel = "muster \(kind.rawValue) --cancel on \(node.name)"
-      let text =
-        node.changes.current?.intent == kind
+      return node.changes.current?.intent == kind
         ? "\(subject) is under way; \(cancel) ends it"
         : "\(subject) ended without an outcome: if the cluster accepted it, it is finished, else "
           + "dropped; \(cancel) drops it at once"
-      return NodeProblem(name: node.name, recorded: nil, observed: text)
     }
   }
 

@@ -29,7 +29,7 @@ extension Routes {
         }
         var answer = try await MemberQueries(agent).membershipStatus(of: call.key)
         if answer.standing == .member {
-          answer.pending = PendingIntents(agent.acting).problems.first?.observed
+          answer.pending = PendingIntents(agent.acting).sentences.first
         }
         return answer
       },

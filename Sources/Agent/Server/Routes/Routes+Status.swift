@@ -82,12 +82,10 @@ extension Routes {
 
   /// Failing hooks, unfinished commands and doubtful options of this node.
   private var ownProblems: [NodeProblem] {
-    func problem(_ text: String) -> NodeProblem {
-      NodeProblem(name: agent.settings.name, recorded: nil, observed: text)
-    }
-    return agent.hooks.failures.map { problem($0.sentence(now: .now)) }
-      + PendingIntents(agent.acting).problems
-      + agent.settings.options.warnings.map(problem)
+    let sentences =
+      agent.hooks.failures.map { $0.sentence(now: .now) } + PendingIntents(agent.acting).sentences
+      + agent.settings.options.warnings
+    return sentences.map { NodeProblem(node: agent.settings.name, observed: $0) }
   }
 
   private func waitForLeader(of node: ControlPlane, atMost limit: Duration) async throws {
