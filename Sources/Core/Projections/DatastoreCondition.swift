@@ -63,6 +63,14 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
 
     /// Returns whether the problem is of one of these kinds.
     package func isOne(of kinds: Kind...) -> Bool { kinds.contains { $0.rawValue == kind } }
+
+    /// Returns the problem as the failure of a condition.
+    package func alert(
+      _ id: ConditionID = ConditionID(kind: Alert.datastore),
+      of subject: String = Alert.wholeCluster
+    ) -> Alert {
+      Alert(id, of: subject, text: text, fix: fix ?? "muster status")
+    }
   }
 
   /// The name of the datastore's leader; nil if it has none, or has not begun.
@@ -100,15 +108,9 @@ package struct DatastoreCondition: Codable, Hashable, Sendable {
 
   /// The reasons for which a datastore with a fit majority takes no writes.
   package var refusals: [Alert] {
-    problems.filter { $0.isOne(of: .full, .refusesClients) }.map {
-      Alert(ConditionID(kind: Alert.datastore), text: $0.text, fix: $0.fix ?? "muster status")
-    }
+    problems.filter { $0.isOne(of: .full, .refusesClients) }.map { $0.alert() }
   }
 
   /// The lasting problems as alerts, which scripts rely on.
-  package var alerts: [Alert] {
-    problems.filter { $0.level != .pending }.map {
-      Alert(ConditionID(kind: Alert.datastore), text: $0.text, fix: $0.fix ?? "muster status")
-    }
-  }
+  package var alerts: [Alert] { problems.filter { $0.level != .pending }.map { $0.alert() } }
 }

@@ -48,15 +48,11 @@ package struct DatastoreSurvey: Sendable {
     let faults = condition.problems.filter {
       $0.isOne(of: .diverged, .failed, .diskFull, .lostObjects, .tooSlow)
     }
-    let size = condition.problems.filter { $0.isOne(of: .nearlyFull) }.map {
-      Alert(Self.sizeCondition, text: $0.text, fix: $0.fix ?? "muster status")
-    }
-    return condition.refusals + size
+    let size = condition.problems.filter { $0.isOne(of: .nearlyFull) }
+    return condition.refusals + size.map { $0.alert(Self.sizeCondition) }
       + cluster.controlPlane.compactMap { member in
         guard let fault = faults.first(where: { $0.node == member.name }) else { return nil }
-        var alert = Alert(
-          ConditionID(kind: Alert.datastore), of: member.name, text: fault.text,
-          fix: fault.fix ?? "muster status")
+        var alert = fault.alert(of: member.name)
         if let answer = answers[member.id], fault == hangingDisk(of: member.name, answer) {
           alert.text = "the disk of \(member.name) hangs"
           alert.age = .milliseconds(answer.hangingWriteMilliseconds ?? 0)
