@@ -22,24 +22,7 @@ package struct Diagnosis: Sendable {
     }
   }
 
-  /// The result of one check.
-  package struct Finding: Codable, Sendable, Equatable {
-    package var id: String
-    package var level: Level
-    /// The subject of the check, in a few words.
-    package var title: String
-    package var finding: String
-    /// A command to paste; nil if nothing needs to be done.
-    package var fix: String?
-    /// Whether the command in `fix` solves the problem; if not, it is only the next step.
-    package var isFix = true
-
-    private enum CodingKeys: CodingKey {
-      case id, level, title, finding, fix
-    }
-  }
-
-  package var findings: [Finding]
+  var findings: [DoctorCheck.Verdict]
   /// Whether no check fails. Warnings do not count.
   package var isGood: Bool { !findings.contains { $0.level == .fail } }
 
@@ -73,7 +56,7 @@ package struct Diagnosis: Sendable {
   private struct Report: Encodable {
     var schemaVersion = 1
     var good: Bool
-    var findings: [Finding]
+    var findings: [DoctorCheck.Verdict]
   }
 
   /// Returns the diagnosis as JSON or YAML.
@@ -85,12 +68,19 @@ package struct Diagnosis: Sendable {
 
 /// A check of the doctor: a pure function of the gathered facts.
 struct DoctorCheck: Sendable {
-  /// The result of a check, without its id and title.
-  struct Verdict: Equatable {
+  /// The result of a check.
+  struct Verdict: Encodable, Equatable {
+    /// The check's id and title, which `Diagnosis` fills in.
+    var id = ""
+    var title = ""
     var level: Diagnosis.Level
     var finding: String
+    /// A command to paste; nil if nothing needs to be done.
     var fix: String?
+    /// Whether the command in `fix` solves the problem; if not, it is only the next step.
     var isFix = true
+
+    private enum CodingKeys: CodingKey { case id, level, title, finding, fix }
 
     static func pass(_ finding: String) -> Verdict { Verdict(level: .pass, finding: finding) }
     static func skip(_ reason: String) -> Verdict { Verdict(level: .skip, finding: reason) }
@@ -114,6 +104,7 @@ struct DoctorCheck: Sendable {
 
   /// The stable id, which is never reused for another check.
   let id: String
+  /// The subject of the check, in a few words.
   let title: String
   let evaluate: @Sendable (DoctorFacts) -> Verdict
 
@@ -157,10 +148,10 @@ extension Diagnosis {
   ///   for all checks.
   init(_ facts: DoctorFacts, only id: String? = nil) {
     findings = Self.checks(id).map { check in
-      let verdict = check.evaluate(facts)
-      return Finding(
-        id: check.id, level: verdict.level, title: check.title, finding: verdict.finding,
-        fix: verdict.fix, isFix: verdict.isFix)
+      var verdict = check.evaluate(facts)
+      verdict.id = check.id
+      verdict.title = check.title
+      return verdict
     }
   }
 

@@ -46,7 +46,7 @@ struct DatastoreSurveyTests {
   private struct Reports {
     var status: StatusReport
     var health: Health.Assertion?
-    var doctor: Diagnosis.Finding?
+    var doctor: DoctorCheck.Verdict?
     var obstacle: String?
 
     init(_ survey: DatastoreSurvey) throws {

@@ -107,7 +107,7 @@ struct DoctorAdviceTests {
     #expect(finding("DIR-06", node)?.fix == "kill -CONT 4711")
   }
 
-  private func finding(_ id: String, _ facts: DoctorFacts) -> Diagnosis.Finding? {
+  private func finding(_ id: String, _ facts: DoctorFacts) -> DoctorCheck.Verdict? {
     Diagnosis(facts, only: id).findings.first
   }
 

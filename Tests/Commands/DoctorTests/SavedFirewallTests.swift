@@ -41,7 +41,7 @@ struct SavedFirewallTests {
     trial: .refused("no such counter"))
 
   private func finding(_ id: String, _ file: SavedFirewall, running ruleset: String = "") throws
-    -> Diagnosis.Finding
+    -> DoctorCheck.Verdict
   {
     var facts = DoctorTests.healthyFacts()
     facts.bootFirewall = BootFirewall(files: .value([file]), failedUnits: .value(["a.service"]))
