@@ -99,7 +99,7 @@ struct StatusViewTests {
   func reportTravels() throws {
     var report = eventfulReport
     report.basis = .local(sinceLeader: .microseconds(1_234_567))
-    report.workerProblems = [NodeProblem(name: "w1", recorded: nil, observed: "a hook fails")]
+    report.workerProblems = [NodeProblem(node: "w1", observed: "a hook fails")]
     #expect(
       try JSONDecoder().decode(StatusReport.self, from: JSONEncoder().encode(report)) == report)
     let text = try AnswerRenderer.status(report, format: "pretty")
@@ -123,7 +123,7 @@ struct StatusViewTests {
       "kubernetes": {"servers": {"ready": 1, "total": 1}}, "basis": {"confirmed": {}},
       "cluster": "00000000000000c1", "incarnation": 1, "term": 1, "index": 9,
       "time": {"milliseconds": 0}, "leader": "n1", "addOns": ["dns", "later"], "later": true,
-      "problems": [], "workerProblems": [{"name": "w1", "observed": "a hook fails"}],
+      "problems": [], "workerProblems": [{"node": "w1", "observed": "a hook fails"}],
       "alerts": [], "differences": [], "failover": [], "stakes": [],
       "nodes": {"rows": [{"id": "0000000000000001", "name": "n1", "role": 1, "datastoreRole": 1,
         "status": "Ready", "agentStatus": "Ready", "state": "ready", "isLeader": true,
@@ -135,6 +135,20 @@ struct StatusViewTests {
     let text = try JSONDecoder().decode(StatusReport.self, from: Data(json.utf8)).pretty
     #expect(text.contains("master nodes: [::1]:19001\n"))
     #expect(text.contains("1 of 1 api server ready, release 1.34.3\naddons: dns later ("))
+  }
+
+  @Test("of health has the keys of release 0.7.0, in both directions", arguments: [true, false])
+  func healthKeys(holds: Bool) throws {
+    let json = """
+      {"schemaVersion": 1, "healthy": \(holds),
+       "assertions": [{"id": "leader", "waitingFor": "a leader", "holds": \(holds), "detail": "x"}]}
+      """
+    let health = try JSONDecoder().decode(Health.self, from: Data(json.utf8))
+    #expect(health == Health([.init(id: "leader", what: "a leader", holds: holds, detail: "x")]))
+    let objects = try [json, health.rendered(yaml: false)].map {
+      try #require(try JSONSerialization.jsonObject(with: Data($0.utf8)) as? NSDictionary)
+    }
+    #expect(objects[0] == objects[1])
   }
 
   @Test("says whether another node may be restarted, even if the cluster tolerates no failure")
