@@ -17,6 +17,11 @@ extension MachineFencer {
 
   private func switchOff(_ member: Member) async -> FailoverErrand.Answer {
     guard let hook = FenceHook(directory) else { return .notSwitchedOff(problem: nil) }
+    // The stranger may be that same machine after a reset, or the hook may go by the address.
+    guard !agent.failover.strangers.value.contains(where: { $0.node == member.id }) else {
+      return .notSwitchedOff(
+        problem: "\(hook.path) does not run, since something else answers at the node's address")
+    }
     logger.notice("\(hook.path) is to switch \(member.name) off")
     guard let problem = await hook.run(for: member, limit: settings.hookTimeout) else {
       return .switchedOff

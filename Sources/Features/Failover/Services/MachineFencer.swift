@@ -2,12 +2,14 @@ import Basics
 import FeatureKit
 import Glibc
 import Kubernetes
+import Logging
 package import Membership
 import NIOCore
 import NIOPosix
 import NodeKit
 import Platform
 package import Rules
+import Transport
 
 /// Looks for machines, fences them, and lets them come back.
 package struct MachineFencer: NodeOperation {
@@ -26,11 +28,10 @@ package struct MachineFencer: NodeOperation {
     await withDiscardingTaskGroup { probes in
       for member in members where !signs.withLock({ $0.hasFreshHeartbeat(member.id, at: now) }) {
         let address = NodeAddress(member).preferring(settings.peers).address
-        for port in [address.port, ComponentNode.kubeletPort] {
-          probes.addTask {
-            if await accepts(address.host, port) { signs.withLock { $0.note(member.id, at: now) } }
-          }
+        probes.addTask {
+          await look(for: .agent(key: member.record.key), of: member, at: address.port)
         }
+        probes.addTask { await look(for: .kubelet, of: member, at: ComponentNode.kubeletPort) }
       }
     }
     return signs.withLock { signs in
@@ -39,6 +40,26 @@ package struct MachineFencer: NodeOperation {
           $0.wholeMilliseconds
         }
       }
+    }
+  }
+
+  /// Notes a sign of life if a port accepts a connection, unless a stranger answers there.
+  private func look(for owner: MemberPort.Owner, of member: Member, at number: UInt16) async {
+    let port = MemberPort(node: member.id, owner: owner)
+    let address = HostPort(host(of: member).description, Int(number))
+    let memory = agent.failover
+    let wasStranger = memory.strangers.value.contains(port)
+    var isStranger = false
+    if await accepts(host(of: member), number) {
+      func noteSign() { memory.signs.withLock { $0.note(member.id, at: now) } }
+      // The sign of a machine that hangs does not wait for the handshake's time limit.
+      if !wasStranger { noteSign() }
+      isStranger = await port.hasStranger(at: address, httpGroup)
+      if wasStranger, !isStranger { noteSign() }
+    }
+    memory.strangers.withLock { if isStranger { $0.insert(port) } else { $0.remove(port) } }
+    if isStranger, !wasStranger {
+      logger.warning("something other than \(member.name) answers at its address \(address)")
     }
   }
 
@@ -58,7 +79,9 @@ package struct MachineFencer: NodeOperation {
   }
 
   package func reachesKubelet(of member: Member) async -> Bool {
-    await accepts(host(of: member), ComponentNode.kubeletPort)
+    guard await accepts(host(of: member), ComponentNode.kubeletPort) else { return false }
+    let address = HostPort(host(of: member).description, Int(ComponentNode.kubeletPort))
+    return await !MemberPort(node: member.id, owner: .kubelet).hasStranger(at: address, httpGroup)
   }
 
   /// Returns whether the machine refuses connections. Its containers may run without a kubelet.
