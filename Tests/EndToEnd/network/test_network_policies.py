@@ -2,11 +2,12 @@
 
 import json
 import os
+import time
 
 import pytest
 from cluster import PAIR, Cluster, Object, objects
 from machines import LabError, Machine, wait_until
-from support.checks import expect, refused
+from support.checks import expect, refused, require, require_in_time
 from support.pods import address, in_pod, pod, reaches
 
 # The Service `web` of the lab, which no policy lets the pods of `shop` reach.
@@ -38,6 +39,19 @@ spec:
   ingress: [{from: [{podSelector: {matchLabels: {app: client}}}], ports: [{port: 80}]}]
 """
 TABLE = "nft list table inet muster_policy"
+# What an operator may do to muster's tables. Most of it leaves the rules that the probes try.
+EDITS = [
+    "nft flush ruleset",
+    "nft flush chain inet muster_policy sent",
+    "nft flush chain inet muster_policy incoming",
+    "nft flush set inet muster_policy peers0_v4_0",
+    "nft insert rule inet muster_policy forwarded tcp dport 80 accept",
+    "nft 'add table inet muster { flags dormant; }'",
+    "nft 'flush set inet muster members; add element inet muster members { 192.0.2.1 }'",
+    "nft 'add chain inet muster guarded { policy drop; }'",
+    f"{TABLE} >/root/saved.nft; nft -f /root/saved.nft",
+]
+RESTORE_LIMIT = 1
 KUBECTL = "muster kubectl --namespace shop"
 
 
@@ -114,6 +128,26 @@ def check_forgery(cluster: Cluster) -> None:
     server.shell("muster kubectl delete pod forger")
 
 
+def check_edits(machine: Machine) -> None:
+    """Each edit of muster's tables is undone, and muster's own writes cause no further ones."""
+    listing = "nft --stateless list table inet muster; nft --stateless list table inet muster_policy"
+    intact = machine.shell(listing)
+    for edit in EDITS:
+        machine.shell(edit)
+        began = time.monotonic()
+        wait_until(f"the tables after: {edit}", lambda: machine.shell(listing) == intact, pause=0.02)
+        require_in_time(f"until this is undone: {edit}", time.monotonic() - began, RESTORE_LIMIT)
+    # The kernel gives a table a new handle each time that it is written.
+    handles = "nft --handle list ruleset 2>&1 | grep 'table inet muster'"
+
+    def rest() -> bool:
+        before = machine.shell(handles)
+        machine.shell("nft add table inet muster_own; sleep 7; nft delete table inet muster_own")
+        return machine.shell(handles) == before
+
+    require("intact tables stay", wait_until("the tables' rest", rest, seconds=60))
+
+
 def start_shop(server: Machine) -> None:
     server.shell("muster kubectl create namespace shop")
     wait_until("its account", lambda: objects(server, "serviceaccounts --namespace shop"), pause=1)
@@ -141,15 +175,13 @@ def test_policy_enforcement(cluster: Cluster) -> None:
 
 @pytest.mark.shape(PAIR)
 def test_policy_trouble(cluster: Cluster) -> None:
-    """NetworkPolicies outlast a flush, the agent and a power cut, and leave nothing behind."""
+    """NetworkPolicies outlast flushes, edits, the agent and a power cut, and leave nothing behind."""
     server, worker = cluster.machines[0], cluster.worker
     start_shop(server)
     server.shell("muster kubectl apply -f -", stdin=POLICIES)
     require_rules(cluster, "the policies hold")
-    worker.shell("nft flush ruleset")
-    require_rules(cluster, "the rules are back after a flush")
-    worker.shell("nft flush chain inet muster_policy sent")
-    require_rules(cluster, "and after that of one chain")
+    check_edits(worker)
+    require_rules(cluster, "they hold after flushes and edits")
     cluster.type(server, "muster set network=tunnel")
     require_rules(cluster, "they hold through the tunnel")
     cluster.type(server, "muster set network=on")

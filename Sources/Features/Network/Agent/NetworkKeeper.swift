@@ -9,7 +9,7 @@ import Projections
 
 /// Keeps the network of the pods on this machine in line with the log, and repairs it.
 struct NetworkKeeper: Keeper {
-  /// Catches what the kernel sends no notice of, such as a firewall that was reloaded.
+  /// Catches what no notice tells of, such as a reload of iptables' rules.
   private static let repairInterval = Duration.seconds(30)
   private static let noticeInterval = Duration.seconds(1)
   private static let obstacleInterval = Duration.seconds(5)
@@ -20,6 +20,7 @@ struct NetworkKeeper: Keeper {
   private let cluster: String
   private let components: any ComponentAccess
   private let shared: NetworkExchange
+  private let watch = TableWatch(of: "muster")
 
   /// What the settings of one version ask for.
   private var version: UInt64?
@@ -38,7 +39,7 @@ struct NetworkKeeper: Keeper {
     self.shared = shared
   }
 
-  var signals: [VersionSignal] { [components.changes, shared.arrivals] }
+  var signals: [VersionSignal] { [components.changes, shared.arrivals, watch.changes] }
   private var directory: DataDirectory { components.node.directory }
 
   func alert(about reason: String, on node: String) -> Alert {
@@ -94,7 +95,7 @@ struct NetworkKeeper: Keeper {
       let obstacle = try await NodeNetwork.obstacle(
         spec.plugins, needsIptables: spec.needsIptables, in: directory)
       if let obstacle { return obstacle }
-      let new = try NodeNetwork(spec, of: node, in: cluster, directory)
+      let new = try NodeNetwork(spec, of: node, in: cluster, directory, watch: watch)
       network = new
       notices = RouteNotices(isIPv6: components.node.isIPv6)
       nextRepair = .zero
@@ -106,7 +107,7 @@ struct NetworkKeeper: Keeper {
     let probeRequests = shared.probeRequests.replace(by: NetworkExchange.ProbeRequests())
     if let mtu = probeRequests.mtu { network?.limitPackets(to: mtu) }
     network?.rewriteHostPorts(of: probeRequests.brokenSandboxes)
-    if takeNotices() || probeRequests.repair { nextRepair = .zero }
+    if takeNotices() || probeRequests.repair || watch.damage != nil { nextRepair = .zero }
     while let change = shared.feed.value?.pending.withLock({ $0.isEmpty ? nil : $0.removeFirst() })
     {
       try await network?.apply(change)

@@ -49,6 +49,7 @@ package struct NodeNetwork: Sendable {
   private let directory: DataDirectory
   private let spec: NetworkSpec
   private let node: NodeID
+  private let watch: TableWatch
   private var record: Record
   private var saved: Record?
   /// What the last repair made, and for how many peers each entry is needed.
@@ -72,12 +73,15 @@ package struct NodeNetwork: Sendable {
   package var table: RangeTable { record.table }
   package var own: NodeRange? { table.ranges.values.first { $0.node == node } }
 
-  package init(_ spec: NetworkSpec, of node: NodeID, in cluster: String, _ directory: DataDirectory)
-    throws
-  {
+  /// - Parameter watch: that of the table `muster`.
+  package init(
+    _ spec: NetworkSpec, of node: NodeID, in cluster: String, _ directory: DataDirectory,
+    watch: TableWatch
+  ) throws {
     self.directory = directory
     self.spec = spec
     self.node = node
+    self.watch = watch
     saved = try Self.record(in: directory)
     let known = saved?.cluster == cluster ? saved : nil
     record = Record(
@@ -139,8 +143,7 @@ package struct NodeNetwork: Sendable {
       if entries[entry] == nil { added.insert(entry) } else if count == 0 { removed.insert(entry) }
       entries[entry] = count == 0 ? nil : count
     }
-    try await KernelNetwork.run(
-      NetworkCommands(adding: added, removing: removed, mtu: sizes?.routes))
+    try await run(NetworkCommands(adding: added, removing: removed, mtu: sizes?.routes))
     applied = Array(table.ranges.values)
   }
 
@@ -194,7 +197,7 @@ package struct NodeNetwork: Sendable {
       withPolicies: spec.hasPolicies, directory)
     let wanted = Set(entries.keys)
     let missing = wanted.subtracting(isResized ? found.filter { $0.destination == nil } : found)
-    try await KernelNetwork.run(
+    try await run(
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     applied = Array(table.ranges.values)
@@ -213,6 +216,11 @@ package struct NodeNetwork: Sendable {
     try await hostPorts.restore(rewriting: brokenSandboxes)
     brokenSandboxes = []
     if let failure { throw failure }
+  }
+
+  private func run(_ commands: NetworkCommands) async throws {
+    if commands.nft.isEmpty { return try await KernelNetwork.run(commands) }
+    try await watch.amend { try await KernelNetwork.run(commands) }
   }
 
   private func packetSizes(of layout: NetworkLayout, onLinkWith mtu: Int) -> PacketSizes {
@@ -325,13 +333,13 @@ package struct NodeNetwork: Sendable {
 
   /// Returns the members that it has.
   private func repairTable(_ layout: NetworkLayout, isNew: Bool) async throws -> [NetworkEntry] {
-    if !isNew, let (members, rules) = try await KernelNetwork.table(),
+    if !isNew, watch.damage == nil, let (members, rules) = try await KernelNetwork.table(),
       rules == layout.chains.flatMap(\.rules).count
     {
       return members
     }
     let hosts = entries.keys.compactMap { if case .member(let host) = $0 { host } else { nil } }
-    try await KernelNetwork.run("nft", [layout.table(members: hosts)])
+    try await watch.replace { try await KernelNetwork.run("nft", [layout.table(members: hosts)]) }
     return hosts.map(NetworkEntry.member)
   }
 

@@ -15,7 +15,10 @@ private final class FakeFirewall: PolicyFirewall {
   let table = Shared<String?>(nil)
   let isBroken = Shared(false)
   let isBypassed = Shared(false)
+  let changes = VersionSignal()
+  private let found = Shared<TableWatch.Damage?>(nil)
 
+  var damage: TableWatch.Damage? { found.value }
   var hasPolicies: Bool? { note.value }
 
   func note(hasPolicies: Bool) { note.replace(by: hasPolicies) }
@@ -29,6 +32,14 @@ private final class FakeFirewall: PolicyFirewall {
   func load(_ text: String) throws {
     if isBroken.value { throw Failure("no such module") }
     table.replace(by: text)
+    found.replace(by: nil)
+  }
+
+  /// Changes the table in a way that no check finds.
+  func edit(noticedAs damage: TableWatch.Damage) {
+    table.replace(by: "edited")
+    found.replace(by: damage)
+    changes.raise()
   }
 }
 
@@ -125,6 +136,47 @@ struct PolicyKeeperTests {
     firewall.isBypassed.replace(by: false)
     await bench.pass(.seconds(35))
     #expect(bench.alerts == [])
+  }
+
+  @Test(
+    "A damaged table is restored at once, and only edits that go on are reported",
+    arguments: [TableWatch.Damage.edited, .possible])
+  func damagedTable(damage: TableWatch.Damage) async throws {
+    rules.replace(by: closedPod)
+    let bench = start()
+    await bench.pass(.seconds(35))
+    let intact = firewall.table.value
+    for second in 0..<35 {
+      firewall.edit(noticedAs: damage)
+      await bench.pass(.seconds(1))
+      #expect(firewall.table.value == intact)
+      if second == 0 { #expect(bench.alerts == []) }
+    }
+    #expect(bench.alerts.contains { $0.contains("keeps changing") } == (damage == .edited))
+    await bench.pass(.seconds(35))
+    #expect(bench.alerts == [])
+  }
+
+  @Test(
+    "Without a control plane, an edit closes the last agent's table, and lost notices do not",
+    arguments: [TableWatch.Damage.edited, .possible])
+  func editWithoutControlPlane(damage: TableWatch.Damage) async throws {
+    firewall.note(hasPolicies: true)
+    firewall.edit(noticedAs: damage)
+    await start().pass(.seconds(35))
+    #expect((firewall.table.value == "edited") == (damage == .possible))
+  }
+
+  @Test("Sets with other ranges have other names, so that a saved table loads beside a newer one")
+  func setNames() throws {
+    let pods = try #require(AddressRange("10.244.0.0/16"))
+    let heads = try ["10.0.0.1/32", "10.0.0.0/8", "10.0.0.0/16"].map { text in
+      var policy = NodePolicy()
+      policy.peers = [[try #require(AddressRange(text))]]
+      let lines = PolicyTable(policy, for: [], in: [pods]).text.split(separator: "\n")
+      return lines.first { $0.hasPrefix("set peers") }
+    }
+    #expect(Set(heads).count == 3)
   }
 
   @Test("A plugin that another program has chained stays while it is installed")

@@ -36,9 +36,11 @@ struct PolicyKeeper: Keeper {
     var nextCheck = Instant.zero
     /// The checks in a row that the table has failed.
     var failedChecks = 0
+    /// Whether another program has changed the table since the last check.
+    var wasEdited = false
   }
 
-  var signals: [VersionSignal] { [components.changes, starting.work] }
+  var signals: [VersionSignal] { [components.changes, starting.work, firewall.changes] }
 
   func alert(about reason: String, on node: String) -> Alert {
     .aboutPolicies(condition, on: node, "are not in force on \(node), so no pod starts: \(reason)")
@@ -77,8 +79,7 @@ struct PolicyKeeper: Keeper {
   {
     let waiting = starting.waiting
     guard let policy else {
-      // The table of the last agent is better than a closed one.
-      if try firewall.hasPolicies == true, try await !firewall.isLoaded() {
+      if try firewall.hasPolicies == true, try await !hasUsableTable() {
         try await firewall.load(PolicyTable(NodePolicy(), for: [], in: ranges).text)
       }
       if try firewall.hasPolicies == false { starting.release(Array(waiting.values)) }
@@ -101,11 +102,19 @@ struct PolicyKeeper: Keeper {
     return policy.corrections(for: pods, starting: Set(waiting.keys))
   }
 
+  /// The table of the last agent is better than a closed one, unless somebody has edited it.
+  private func hasUsableTable() async throws -> Bool {
+    guard firewall.damage != .edited else { return false }
+    return try await firewall.isLoaded()
+  }
+
   private mutating func load(_ table: String, _ pass: KeeperPass) async throws {
     // The note comes first, so that no pod starts if the table fails. A full disk stops neither.
     let noted = Result {
       if try firewall.hasPolicies != true { try firewall.note(hasPolicies: true) }
     }
+    let damage = firewall.damage
+    if damage == .edited, state.table?.isEmpty == false { state.wasEdited = true }
     if table == state.table, pass.clock.now >= state.nextCheck {
       do { try await check(pass) } catch {
         // A table that cannot be read may be gone.
@@ -114,7 +123,7 @@ struct PolicyKeeper: Keeper {
       }
       state.nextCheck = pass.clock.now + Self.checkInterval
     }
-    if table != state.table {
+    if table != state.table || damage != nil {
       state.table = nil
       try await firewall.load(table)
       state.table = table
@@ -122,9 +131,10 @@ struct PolicyKeeper: Keeper {
     try noted.get()
   }
 
-  /// Has a table loaded again that is gone, or has no effect.
+  /// Has a table loaded again that was edited, is gone, or has no effect.
   private mutating func check(_ pass: KeeperPass) async throws {
-    if try await firewall.isLoaded(), await !firewall.leaks() {
+    let wasEdited = exchange(&state.wasEdited, with: false)
+    if !wasEdited, try await firewall.isLoaded(), await !firewall.leaks() {
       state.failedChecks = 0
       return
     }

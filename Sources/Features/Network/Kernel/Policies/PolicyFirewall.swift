@@ -1,7 +1,7 @@
 package import Basics
 import Membership
 package import NodeKit
-import Platform
+package import Platform
 package import Rules
 
 /// What the keeper of the NetworkPolicies needs from its machine.
@@ -12,6 +12,10 @@ package protocol PolicyFirewall: Sendable {
   func note(hasPolicies: Bool) throws
   /// Returns whether the kernel has the table.
   func isLoaded() async throws -> Bool
+  /// What has happened to the table since it was loaded; nil if nothing has.
+  var damage: TableWatch.Damage? { get }
+  /// Grows when the table is damaged.
+  var changes: VersionSignal { get }
   /// Returns whether a packet gets through that the table forbids.
   func leaks() async -> Bool
   /// Replaces the table.
@@ -30,6 +34,7 @@ package protocol PolicyFirewall: Sendable {
 /// The firewall of this machine.
 package struct KernelPolicyFirewall: PolicyFirewall {
   private let directory: DataDirectory
+  private let watch = TableWatch(of: PolicyTable.shortName)
 
   package init(_ directory: DataDirectory) { self.directory = directory }
 
@@ -50,9 +55,14 @@ package struct KernelPolicyFirewall: PolicyFirewall {
     return listing?.firstRange(of: "jump received") != nil
   }
 
+  package var damage: TableWatch.Damage? { watch.damage }
+  package var changes: VersionSignal { watch.changes }
+
   package func leaks() async -> Bool { await PolicyProbe.findsLeak() }
 
-  package func load(_ table: String) async throws { try await KernelNetwork.run("nft", [table]) }
+  package func load(_ table: String) async throws {
+    try await watch.replace { try await KernelNetwork.run("nft", [table]) }
+  }
 
   package func unload() async throws {
     try await KernelNetwork.run(

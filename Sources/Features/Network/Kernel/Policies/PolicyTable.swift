@@ -4,22 +4,30 @@
 // Packets are dropped and never rejected, so that a client which comes too early tries again.
 
 package import Membership
+import Platform
 package import Rules
 
 /// The table of nftables that enforces NetworkPolicies on one node, as a pure function.
 package struct PolicyTable: Sendable {
-  static let name = "inet muster_policy"
+  static let shortName = "muster_policy"
+  static let name = "inet \(shortName)"
   /// The chain without which the table has no effect.
   static let mainChain = "forwarded"
 
   private let policy: NodePolicy
   private let guarded: [(device: String, rights: NodePolicy.BoundPod)]
   private let ranges: [AddressRange]
+  /// For each list of peers, the checksum of those that are no single addresses.
+  private let checksums: [Int: UInt32]
 
   /// - Parameter ranges: those of all pods.
   package init(_ policy: NodePolicy, for pods: [LocalPod], in ranges: [AddressRange]) {
     self.policy = policy
     self.ranges = ranges
+    checksums = policy.peers.enumerated().reduce(into: [:]) { checksums, list in
+      let wide = list.element.filter { !$0.isSingle }.map(\.description).joined(separator: ",")
+      checksums[list.offset] = Zlib.checksum(ArraySlice(wide.utf8))
+    }
     guarded = pods.sorted { $0.device < $1.device }.compactMap { pod in
       policy.rights(of: pod).map { (pod.device, $0) }
     }
@@ -53,8 +61,10 @@ package struct PolicyTable: Sendable {
 
   // MARK: Sets
 
-  private static func setName(_ number: Int, isIPv6: Bool) -> String {
-    "peers\(number)_v\(isIPv6 ? 6 : 4)"
+  /// A saved ruleset may add an older copy of the table to this one. If a set there had the same
+  /// name and overlapping ranges, the kernel would refuse the operator's whole file.
+  private func setName(_ number: Int, isIPv6: Bool) -> String {
+    "peers\(number)_v\(isIPv6 ? 6 : 4)_\(checksums[number, default: 0])"
   }
 
   private var sets: [String] {
@@ -62,7 +72,7 @@ package struct PolicyTable: Sendable {
       ranges.map(\.isIPv6).map { isIPv6 in
         let members = peers.filter { $0.isIPv6 == isIPv6 }
         let elements = members.map { $0.isSingle ? "\($0[0])" : "\($0)" }.joined(separator: ", ")
-        return "set \(Self.setName(number, isIPv6: isIPv6)) {\ntype ipv\(isIPv6 ? 6 : 4)_addr\n"
+        return "set \(setName(number, isIPv6: isIPv6)) {\ntype ipv\(isIPv6 ? 6 : 4)_addr\n"
           + (members.allSatisfy(\.isSingle) ? "" : "flags interval\n")
           + (members.isEmpty ? "" : "elements = { \(elements) }\n") + "}\n"
       }
@@ -127,7 +137,7 @@ package struct PolicyTable: Sendable {
     let rest = (ports ?? "") + (pods ?? "") + "return"
     guard let peers = allowRule.peers else { return [rest] }
     return ranges.map(\.isIPv6).map { isIPv6 in
-      "\(isIPv6 ? "ip6" : "ip") \(side.peerAddress) @\(Self.setName(peers, isIPv6: isIPv6)) \(rest)"
+      "\(isIPv6 ? "ip6" : "ip") \(side.peerAddress) @\(setName(peers, isIPv6: isIPv6)) \(rest)"
     }
   }
 
