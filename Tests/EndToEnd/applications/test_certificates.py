@@ -9,7 +9,8 @@ import pytest
 from applications import ADDRESS, PROGRAMS
 from authority import CREDENTIALS, FOLDER, LOG, NAME_SERVER, PROXY, SECRET, authority, on_desk, visit
 from cluster import SERVERS, SINGLE, Cluster
-from machines import DESK, Machine, wait_until, write
+from machines import DESK, LAB, Machine, wait_until, write
+from registry import CERTIFICATE
 from support.checks import expect, refused, require, require_in_time
 from support.nodes import METRICS
 from support.reader import follow
@@ -80,6 +81,33 @@ def test_certificates(cluster: Cluster) -> None:
     expect("without the authority, health fails in time", witness, "muster health", "-tls ends at", code=1)
     expect("so does the metric", witness, METRICS, 'condition="certificate-end"')
     expect("and status says why", witness, "muster status", "has no new certificate", "connection refused")
+
+
+def revoke(server: Machine, secret: str) -> None:
+    """Has lego revoke the certificate in a Secret, with the cluster's account."""
+    folder = FOLDER / "revocation"
+    account = folder / f"accounts/{DESK}_14000/me@example.org"
+    read = "muster kubectl get secret {} -o 'jsonpath={{.data.{}}}' | base64 --decode"
+    key = server.shell(read.format("-n kube-system muster-acme-account", "key"))
+    write(account / "keys/me@example.org.key", key)
+    write(account / "account.json", json.dumps({"email": "me@example.org"}))
+    write(folder / "certificates/site.crt", server.shell(read.format(secret, r"tls\.crt")))
+    options = f"--server https://{DESK}:14000/dir --email me@example.org --path {folder} --domains site"
+    desk.shell(f"LEGO_CA_CERTIFICATES={CERTIFICATE} {LAB}/newer/acme/usr/bin/lego {options} revoke")
+
+
+@pytest.mark.shape(SINGLE)
+def test_revoked_certificate(cluster: Cluster) -> None:
+    """muster asks about a certificate after each tenth of its life, and would renew it only after half of that."""
+    server = cluster.machines[0]
+    with authority(cluster, lifetime=600):
+        server.shell("muster set acme.email=me@example.org\n" + site("shop"))
+        revoked = wait_until("the certificate", lambda: serial(SHOP), pause=1)
+        revoke(server, "shop-tls")
+        began = time.monotonic()
+        wait_until("its replacement", lambda: serial(SHOP) != revoked, pause=1)
+        require("a revoked certificate is replaced before its usual renewal", time.monotonic() - began < 240)
+        expect("the cluster is healthy", server, "muster health")
 
 
 def check_client_certificates(server: Machine) -> None:

@@ -2,6 +2,7 @@ import Basics
 package import FeatureKit
 import FoundationEssentials
 import Kubernetes
+import Logging
 package import Membership
 import NodeKit
 import Platform
@@ -10,8 +11,8 @@ import Transport
 
 /// The certificates for Ingresses. `CertificateController` decides, and `CertificateOrderer` is its
 /// job.
-package struct IngressCertificates: Sendable {
-  private let agent: any NodeAccess
+package struct IngressCertificates: FeatureOperation {
+  package let agent: any NodeAccess
 
   package init(_ agent: any NodeAccess) { self.agent = agent }
 
@@ -27,11 +28,33 @@ package struct IngressCertificates: Sendable {
   func validity(ofSecret name: String, in namespace: String) async throws
     -> ClosedRange<Timestamp>?
   {
-    let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
-    guard let chain = secret?.data["tls.crt"].flatMap({ Data(base64Encoded: $0) }) else {
+    guard let chain = try await chain(ofSecret: name, in: namespace) else { return nil }
+    return try? CertificateDates.validity(ofLeafInPEM: chain)
+  }
+
+  /// Returns when the CA wants the certificate in a Secret renewed; nil if it does not say.
+  /// A failure at the CA is only logged, since a failed errand is repeated within seconds.
+  func renewalWindow(ofSecret name: String, in namespace: String, _ setup: KubernetesSetup)
+    async throws -> ClosedRange<Timestamp>?
+  {
+    guard let chain = try await chain(ofSecret: name, in: namespace) else { return nil }
+    do {
+      let base = try await acmeDirectory(of: setup)["renewalInfo"].text
+      guard !base.isEmpty else { return nil }
+      let identifier = try RenewalInformation.identifier(ofLeafInPEM: chain)
+      let address = base + (base.hasSuffix("/") ? "" : "/") + identifier
+      return try RenewalInformation.window(in: try await fetch(address, setup))
+    } catch {
+      try Task.checkCancellation()
+      logger.warning("the CA does not say when to renew \(namespace)/\(name): \(error)")
       return nil
     }
-    return try? CertificateDates.validity(ofLeafInPEM: String(decoding: chain, as: UTF8.self))
+  }
+
+  private func chain(ofSecret name: String, in namespace: String) async throws -> String? {
+    let secret = try await agent.kubernetes.get(KeySecret.self, named: name, in: namespace)
+    let chain = secret?.data["tls.crt"].flatMap { Data(base64Encoded: $0) }
+    return chain.map { String(decoding: $0, as: UTF8.self) }
   }
 
   /// Returns a note about the certificates that a change of the CA replaces.
@@ -51,9 +74,29 @@ package struct IngressCertificates: Sendable {
   /// Asks the CA of some settings for its directory.
   /// - Returns: a sentence about the terms that the settings accept.
   package func terms(of setup: KubernetesSetup) async throws -> String {
+    let directory = try await acmeDirectory(of: setup)
+    let terms = escapedForDisplay(directory["meta"]["termsOfService"].text, upTo: 300)
+    return terms.isEmpty
+      ? "\(setup.acmeDirectory) names no terms of service"
+      : "muster accepts these terms of service for you: \(terms)"
+  }
+
+  private func acmeDirectory(of setup: KubernetesSetup) async throws -> JSONValue {
+    let address = setup.acmeDirectory
+    let answer = try await fetch(address, setup)
+    guard let directory = try? JSON.decode(JSONValue.self, Array(answer.utf8)),
+      directory["newOrder"] != .null
+    else {
+      throw Failure("\(address) is no ACME directory. Correct acme.directory", .refused)
+    }
+    return directory
+  }
+
+  /// Returns a document of the CA.
+  private func fetch(_ address: String, _ setup: KubernetesSetup) async throws -> String {
     var command = [
       "curl", "--silent", "--show-error", "--fail", "--globoff", "--max-time", "20",
-      "--max-filesize", "65536",
+      "--max-filesize", "65536", "--proto", "=https",
     ]
     var options = ProgramOptions(inheritsEnvironment: true)
     if let digest = setup[\.acmeCA] {
@@ -61,7 +104,6 @@ package struct IngressCertificates: Sendable {
       options.input = try await agent.settingFile(digest)
       command += ["--cacert", "/dev/stdin"]
     }
-    let address = setup.acmeDirectory
     let answer = try await LocalMachine.attempt(command + ["--url", address], options)
     guard answer.code == 0 else {
       // 60: its certificate is not trusted.
@@ -73,15 +115,7 @@ package struct IngressCertificates: Sendable {
           + "(\(escapedForDisplay(String(answer.errors.prefix { $0 != "\n" })))). \(advice)",
         .refused)
     }
-    guard let directory = try? JSON.decode(JSONValue.self, Array(answer.text.utf8)),
-      directory["newOrder"] != .null
-    else {
-      throw Failure("\(address) is no ACME directory. Correct acme.directory", .refused)
-    }
-    let terms = escapedForDisplay(directory["meta"]["termsOfService"].text, upTo: 300)
-    return terms.isEmpty
-      ? "\(address) names no terms of service"
-      : "muster accepts these terms of service for you: \(terms)"
+    return answer.text
   }
 }
 

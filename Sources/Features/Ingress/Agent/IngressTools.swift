@@ -32,6 +32,10 @@ package struct IngressTools: AgentFeature {
       return .ordered(await CertificateOrderer(agent).run(order, in: log.cluster().setup))
     case .readCertificate(let name, let namespace, _):
       return .validity(try await IngressCertificates(agent).validity(ofSecret: name, in: namespace))
+    case .askForRenewal(let name, let namespace, _):
+      let setup = await log.cluster().setup
+      return .renewalWindow(
+        try await IngressCertificates(agent).renewalWindow(ofSecret: name, in: namespace, setup))
     case .listRoutes(let pods, let path):
       return await TraefikReader(agent).routes(ofOneOf: pods, at: path)
     case .readLog(let pod):

@@ -29,7 +29,7 @@ extension ControllerBench {
       }
       let old = api[KeySecret.self, "\(order.namespace)/\(order.secret)"]
       if let new = order.filled(
-        old, with: ["tls.crt": "AAAA"], valid: order.time...order.time + day * 90)
+        old, with: ["tls.crt": "\(order.time.seconds)"], valid: order.time...order.time + day * 90)
       {
         try api.put(new)
       }
@@ -94,6 +94,40 @@ extension ControllerCase {
     bench.setCA(refusing: "")
     try await bench.pass(days: 1)
     try await bench.wait(for: "the renewal") { bench.alerts.isEmpty }
+  }
+
+  @Test("A revoked certificate is replaced, and health fails for as long as that does not work")
+  func revocation() async throws {
+    let bench = try await certifiedShop()
+    let issued = bench.clock.wall
+    bench.host.state.renewalWindow = issued + day * 59...issued + day * 61
+    try await bench.pass(days: 1)
+    #expect(bench.orders.count == 1 && bench.alerts == [])
+
+    bench.setCA(refusing: "shop.example")
+    bench.host.state.renewalWindow = issued...issued + day
+    try await bench.pass(days: 1)
+    try await bench.waitForAlert(with: "shop/shop-tls is revoked or due early")
+    // The CA falls silent.
+    bench.host.state.renewalWindow = nil
+    try await bench.pass(days: 1)
+    #expect(bench.group.alerts.contains { $0.isOne(of: "certificate-end") })
+
+    bench.setCA(refusing: "")
+    try await bench.pass(days: 1)
+    try await bench.wait(for: "the replacement") { bench.alerts.isEmpty }
+    let orders = bench.orders.count
+    try await bench.pass(days: 1)
+    #expect(bench.orders.count == orders)
+  }
+
+  @Test("A late window of the CA delays no renewal")
+  func lateWindow() async throws {
+    let bench = try await certifiedShop()
+    bench.host.state.renewalWindow = bench.clock.wall + day * 88...bench.clock.wall + day * 89
+    try await bench.pass(days: 1)
+    try await bench.pass(days: 60)
+    try await bench.wait(for: "the renewal") { bench.orders.count == 2 }
   }
 
   @Test("A bad name keeps no other name of its Secret from a certificate")

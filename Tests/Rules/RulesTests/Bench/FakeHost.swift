@@ -48,6 +48,8 @@ final class FakeHost: ControllerHost {
     /// Takes the place of that list, for routes that follow the objects.
     var currentRoutes: (@Sendable () throws -> [TraefikRoute])?
     var traefikLog = TraefikLog()
+    /// When the CA wants each certificate renewed.
+    var renewalWindow: ClosedRange<Timestamp>?
     /// Carries out the order of a certificate.
     var ca: @Sendable (CertificateOrder) throws -> OrderOutcome = { _ in .init(.nothing) }
   }
@@ -170,6 +172,7 @@ final class FakeHost: ControllerHost {
   private func answer(_ errand: IngressErrand) throws -> IngressErrand.Answer {
     switch errand {
     case .readCertificate: .validity(nil)
+    case .askForRenewal: .renewalWindow(state.renewalWindow)
     case .listRoutes:
       try (state.currentRoutes?() ?? state.routes).map { .routes($0, pod: "traefik") }
         ?? .noAnswer("refused")

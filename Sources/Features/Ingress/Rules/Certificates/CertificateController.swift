@@ -10,6 +10,7 @@ struct CertificateController: Controller {
   let name = "certificates"
   private var notices = IngressNotices(
     condition: ConditionID("certificate", kind: Alert.ingress), reason: "NoCertificate")
+  private var windows = RenewalWindows()
 
   mutating func plan(_ pass: inout ControllerPass) {
     let setup = pass.cluster.setup
@@ -18,6 +19,7 @@ struct CertificateController: Controller {
     let own = pass.list(CertificateOrder.secrets)
     guard let ingresses = pass.list(Ingress.all), let stored, let own else { return }
     var plan = CertificatePlan(stored, pass)
+    windows.keep(only: own)
     var routes: [Ingress] = []
     if setup.has(.ingress) {
       guard let providers = IngressProviders(isWanted: true, &pass) else { return }
@@ -39,7 +41,7 @@ struct CertificateController: Controller {
   }
 
   /// Plans for each Secret that Traefik is to serve, and returns the Ingresses that this takes.
-  private func serve(
+  private mutating func serve(
     _ ingresses: ObjectList<Ingress>, own: ObjectList<KeySecret>, _ providers: IngressProviders,
     _ plan: inout CertificatePlan, _ pass: inout ControllerPass
   ) -> [Ingress] {
@@ -51,7 +53,7 @@ struct CertificateController: Controller {
     let isInUse = pass.cluster.setup[\.acmeEmail] != nil || !own.isEmpty
     if isInUse { plan.problems = certificates.problems }
     for desired in certificates.all where isInUse {
-      let issued = own[desired.fullName].flatMap(DeliveredCertificate.init)
+      let issued = own[desired.fullName].flatMap { windows.certificate(in: $0, &pass) }
       let earlier = desired.ingress.spec.tls.map(\.secretName).prefix { $0 != desired.secret }
       if issued != nil, earlier.contains(where: { secrets["\(desired.namespace)/\($0)"] == nil }) {
         routes.append(Self.loader(of: desired))

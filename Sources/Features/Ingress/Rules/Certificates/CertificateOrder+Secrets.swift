@@ -69,6 +69,8 @@ struct DeliveredCertificate {
   let start: Timestamp
   let end: Timestamp
   let names: [String]
+  /// When the CA wants it renewed; nil if that is not known.
+  var window: ClosedRange<Timestamp>?
 
   /// Returns nil for a copy under another name, and if somebody has put another certificate there.
   init?(_ secret: KeySecret) {
@@ -89,12 +91,18 @@ struct DeliveredCertificate {
   }
 
   var lifetime: Duration { end - start }
-  /// With a third of its life left. One for less than ten days is renewed at half of its life.
+  /// The middle of the CA's window, unless that comes later than usual.
   var renewal: Timestamp {
+    guard let window else { return usualRenewal }
+    let length = window.upperBound - window.lowerBound
+    return min(usualRenewal, window.lowerBound + .seconds(length.wholeSeconds / 2))
+  }
+  /// With a third of its life left. One for less than ten days is renewed at half of its life.
+  var usualRenewal: Timestamp {
     end - .seconds(lifetime.wholeSeconds / (lifetime < .seconds(10 * 86_400) ? 2 : 3))
   }
-  /// Half of the time for its renewal has passed then.
-  var alarm: Timestamp { renewal + .seconds((end - renewal).wholeSeconds / 2) }
+  /// Half of the time for its usual renewal has passed then.
+  var alarm: Timestamp { usualRenewal + .seconds((end - usualRenewal).wholeSeconds / 2) }
 }
 
 extension KubernetesSetup {

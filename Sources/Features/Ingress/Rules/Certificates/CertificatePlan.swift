@@ -68,15 +68,23 @@ struct CertificatePlan {
         record = next
       }
     }
-    guard let issued, pass.hasCome(issued.alarm) else { return }
-    let verb = now < issued.end ? "ends" : "has ended"
+    guard let issued else { return }
+    let state: String
+    let isStuck = setup[\.acmeEmail] == nil || problems.count > earlier
+    if pass.hasCome(issued.alarm) {
+      state = "\(now < issued.end ? "ends" : "has ended") at \(issued.end.rfc3339)"
+    } else if isStuck, let window = issued.window, pass.hasCome(window.upperBound),
+      window.upperBound < issued.usualRenewal
+    {
+      state = "is revoked or due early, as its CA says"
+    } else {
+      return
+    }
     pass.alerts.append(
       Alert(
         "certificate-end", of: desired.fullName,
         text: escapedForDisplay(
-          "the certificate in \(desired.fullName) \(verb) at \(issued.end.rfc3339), and is not "
-            + "renewed"
-        ),
+          "the certificate in \(desired.fullName) \(state), and is not renewed"),
         fix: setup[\.acmeEmail] == nil
           ? "muster set acme.email=ADDRESS"
           : problems[earlier...].first?.fix ?? pass.command("describe", desired.ingress)))
