@@ -185,7 +185,7 @@ def test_ingress_providers(cluster: Cluster) -> None:
     expect("and the cluster is healthy", server, "muster health")
 
 
-def run_trial(server: Machine, seeds: range) -> None:
+def run_trial(server: Machine, seeds: list[int]) -> None:
     """SITE_SEEDS may name other seeds."""
     write(kubeconfig := desk.folder / "sites.json", server.shell("muster kubectl config view --raw --flatten -o json"))
     kubeconfig.write_text(kubeconfig.read_text().replace("127.0.0.1", server.address))
@@ -212,4 +212,6 @@ def test_ingress_laws(cluster: Cluster) -> None:
     words = "default/office is not served. Traefik says:"
     expect("a dropped protection fails health, in Traefik's words", server, "muster health", words, code=1)
     server.shell("muster kubectl delete ingress office")
-    run_trial(server, range(1, 11))
+    # Few seeds put an HTTPRoute above a protected path, or an open route below a protected one on port 80. These do.
+    rare = [1340, 661, 2412, 263, 694, 1116, 2637, 68, 1459]
+    run_trial(server, [*range(1, 11), *rare])

@@ -5,13 +5,14 @@
 3. Any other request that plain Traefik serves is served by the same site, by the one that the specification names,
    or by an IngressRoute that stands before that one.
 4. Plain HTTP is redirected exactly for the paths of an Ingress that asks for it.
-5. A protected path has no route on another Ingress's alias, and may have none for plain HTTP. No less specific Ingress
-   gets those requests, so they may be denied, or redirected to HTTPS.
+5. A protected path has no route on another Ingress's alias. It, or a protected IngressRoute, may have none for plain
+   HTTP. No open route that is less specific gets those requests, so they may be denied, or redirected to HTTPS.
 6. An open Ingress gets no request from a protected IngressRoute that is at least as specific.
 
 The specification orders only the rules of Ingresses. So plain Traefik decides between an Ingress and another kind,
-unless an open IngressRoute is no more specific than a protected path. Two more things are outside the specification: an
-alias counts as a host, and a chosen priority decides between two protections.
+unless that is open, and no more specific than a protected path. An HTTPRoute cannot be raised, so law 2 comes first
+where one has to keep other requests below that path. Two more things are outside the specification: an alias counts as
+a host, and a chosen priority decides between two protections.
 """
 
 import re
@@ -40,9 +41,27 @@ class Claim:
 
     @property
     def rank(self) -> tuple[int, int, bool]:
-        """A host comes before a wildcard, then the longest path, and then the exact one."""
-        host = 0 if not self.rule.host else 1 if self.rule.host.startswith("*") else 2
-        return host, len(self.rule.path.partition("(")[0].rstrip("/")), self.rule.kind == "Exact"
+        return rank(self.rule)
+
+
+def stem(rule: Rule) -> str:
+    return rule.path.partition("(")[0].rstrip("/")
+
+
+def rank(rule: Rule) -> tuple[int, int, bool]:
+    """A host comes before a wildcard, then the longest path, and then the exact one."""
+    return 0 if not rule.host else 1 if rule.host.startswith("*") else 2, len(stem(rule)), rule.kind == "Exact"
+
+
+def is_within(rule: Rule, other: Rule) -> bool:
+    """Returns whether a rule is at least as specific as another one, and may share requests with it."""
+    return rank(rule)[:2] >= rank(other)[:2] and may_overlap(rule, other)
+
+
+def may_overlap(one: Rule, other: Rule) -> bool:
+    wide, narrow = sorted((one, other), key=rank)
+    short, long = sorted((stem(one), stem(other)), key=len)
+    return wide.host in ("", narrow.host, "*." + narrow.host.partition(".")[2]) and long.startswith(short)
 
 
 def best(claims: list[Claim]) -> list[Claim]:
@@ -64,6 +83,7 @@ class Laws:
             if rule.host in names or rule.host and site.annotations.get(NGINX + "server-alias") == host
         ]
         self.names = names
+        self.all_rules = [(site, rule) for site in sites for rule in site.rules]
         aliased = {rule.host for _, rule in self.rules if rule.host not in names}
         self.behind_alias = [
             (site, rule) for site in sites if site.is_ingress for rule in site.rules if rule.host in aliased
@@ -86,7 +106,7 @@ class Laws:
             is_specified = matches = re.match(rule.path, path) is not None
         else:
             is_specified = (path + "/").startswith(rule.path.rstrip("/") + "/")
-            matches = is_specified or site.kind != "nginx" and path.startswith(rule.path)
+            matches = is_specified or site.kind not in ("nginx", "HTTPRoute") and path.startswith(rule.path)
         is_ordered = not is_pattern and not site.annotations.get(ROUTER + "priority", "").isdigit()
         is_named = rule.host in self.names
         return Claim(site, rule, is_specified and is_named, is_ordered, not is_specified) if matches else None
@@ -103,10 +123,10 @@ class Laws:
         if served and served in winners:
             plain = answer
         before = self.sites.get(plain.site) if plain.site is not None else None
-        routeless = self.routeless(request, matching, owners)
+        routeless = self.routeless(request, matching, owners, before)
         if routeless and (answer == DENIED or answer == REDIRECTED and not request.is_secure):
             return None
-        if served and served.is_ingress and (guard := self.bypassed(request, served, claims, routeless)):
+        if served and (guard := self.bypassed(request, served, claims, routeless)):
             return f"site {guard.site.number} protects the path, and the less specific site {served.number} answers"
         if answer == REDIRECTED:
             return self.unasked_redirect(request, matching, owners, winners)
@@ -115,6 +135,18 @@ class Laws:
         is_own = any(claim.site == served and claim.is_specified for claim in claims)
         if served and served.redirects and is_own and not request.is_secure:
             return f"site {served.number} asks for a redirect, and answers"
+        if before and before.kind == "HTTPRoute":
+            guards = [
+                guard
+                for guard in owners + routeless
+                if guard.site.is_protected and all(own.rank <= guard.rank for own in claims if own.site == before)
+            ]
+            if served == before and all(self.is_held(request, guard) for guard in guards):
+                return None
+            # Law 2 holds for the IngressRoute that stands between the two.
+            if guards and served and served.kind == "IngressRoute" and not self.must_yield(served, claims, owners):
+                if served in self.winners(request, [served, *(guard.site for guard in guards)]):
+                    return None
         if before and not before.is_ingress and not self.must_yield(before, claims, owners):
             # A dropped route may have stood above it.
             is_lost = any(each.site.is_broken and (answer == DENIED or each.site == served) for each in ingresses)
@@ -149,31 +181,55 @@ class Laws:
                 return None
         return self.harm(plain, answer, ingresses, owners)
 
-    def routeless(self, request: Request, matching: list[Claim], owners: list[Claim]) -> list[Claim]:
+    def is_held(self, request: Request, guard: Claim) -> bool:
+        """Returns whether a protected path may be unable to rise without taking other requests from an HTTPRoute."""
+        routes = [rule for site, rule in self.all_rules if site.kind == "HTTPRoute"]
+        # A route for the same path on port 80 keeps its requests.
+        is_plain = not guard.site.takes(request)
+        if any(is_within(rule, guard.rule) and (is_plain or rank(rule) > guard.rank) for rule in routes):
+            return True
+        return any(
+            is_within(rule, guard.rule) and any(may_overlap(rule, route) for route in routes)
+            for site, rule in self.all_rules
+            if (site, rule) != (guard.site, guard.rule) and (site.is_ingress or site.is_protected)
+        )
+
+    def routeless(
+        self, request: Request, matching: list[Claim], owners: list[Claim], before: Site | None
+    ) -> list[Claim]:
         """Returns the protected paths of the fifth law."""
         secure = replace(request, is_secure=True)
+        others = [claim for claim in matching if claim.site == before and not claim.site.is_ingress]
         only_secure = [
             claim
             for claim in matching
-            if claim.is_specified and claim.site.takes(secure) and not claim.site.takes(request)
+            if (claim.is_specified if claim.site.is_ingress else request.path.startswith(claim.rule.path))
+            if claim.site.takes(secure) and not claim.site.takes(request)
+            if not others or any(other.rank < claim.rank for other in others)
             if all(owner.rank < claim.rank or not (owner.is_ordered and claim.is_ordered) for owner in owners)
         ]
         aliased = [self.claim(site, rule, request.path) for site, rule in self.behind_alias]
         return [
             claim
             for claim in only_secure + [each for each in aliased if each and not each.is_overreach]
-            if claim.site.is_ingress and claim.site.is_protected
+            if claim.site.is_protected
         ]
 
-    @staticmethod
-    def bypassed(request: Request, served: Site, claims: list[Claim], routeless: list[Claim]) -> Claim | None:
-        """Returns a claim of the fifth or sixth law that an open Ingress has taken the request from."""
+    def bypassed(self, request: Request, served: Site, claims: list[Claim], routeless: list[Claim]) -> Claim | None:
+        """Returns a claim of the fifth or sixth law that an open route has taken the request from."""
         own = [claim for claim in claims if claim.site == served]
         if not own or served.is_protected or served.is_canary:
             return None
+        if not served.is_ingress:
+            for guard in routeless:
+                is_held = served.kind == "HTTPRoute" and self.is_held(request, guard)
+                is_behind = all(claim.rank[:2] < guard.rank[:2] for claim in own)
+                if guard.rule.host in self.names and is_behind and not is_held:
+                    return guard
+            return None
         for guard in routeless:
             # An alias belongs to one host.
-            is_beside = guard.is_specified or all(claim.rule.host == guard.rule.host for claim in own)
+            is_beside = guard.rule.host in self.names or all(claim.rule.host == guard.rule.host for claim in own)
             if is_beside and all(claim.rank < guard.rank for claim in own):
                 return guard
         for guard in claims:
@@ -192,11 +248,10 @@ class Laws:
 
     @staticmethod
     def must_yield(other: Site, claims: list[Claim], owners: list[Claim]) -> bool:
-        """An open IngressRoute counts like an Ingress, unless it is more specific."""
+        """An open IngressRoute or HTTPRoute counts like an Ingress, unless it is more specific."""
         own = [claim for claim in claims if claim.site == other]
         return (
-            other.kind == "IngressRoute"
-            and not other.is_protected
+            not other.is_protected
             and any(owner.site.is_protected for owner in owners)
             and all(claim.rank <= owners[0].rank for claim in own)
         )

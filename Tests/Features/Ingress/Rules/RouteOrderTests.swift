@@ -11,24 +11,27 @@ private func site(_ path: String, _ type: String = "Prefix", on host: String = "
   Ingress("\(host) \(type) \(path)", hosts: [host], path: path, type: type)
 }
 
-private func ingressRoute(_ match: String, isProtected: Bool, syntax: String = "")
-  -> [IngressRouteRule]
-{
+private func ingressRoute(
+  _ match: String, isProtected: Bool, syntax: String = "", spec: JSONValue = [:]
+) -> [IngressRouteRule] {
   var object = Manifest<Kinds.IngressRoute>(named: "board", in: "shop")
   let middlewares: JSONValue = isProtected ? [["name": "password"]] : []
   let route: JSONValue = [
     "match": .string(match), "middlewares": middlewares, "syntax": .string(syntax),
   ]
-  object.body = ["spec": ["routes": [route]]]
+  object.body = ["spec": spec.merged(with: ["routes": [route]])]
   return IngressRouteRule.all(in: [object], TraefikFlags(in: KubernetesSetup()))
 }
 
 /// The order of some Ingresses, each with one path.
-private struct Arrangement {
+struct Arrangement {
   let paths: [IngressPath]
   let order: RouteOrder
 
-  init(_ ingresses: [Ingress], beside rules: [IngressRouteRule] = [], arguments: [[String]] = []) {
+  init(
+    _ ingresses: [Ingress], beside rules: [IngressRouteRule] = [],
+    and matches: [HTTPRouteMatch] = [], arguments: [[String]] = []
+  ) {
     let context = PathContext(
       nginx: ingresses.filter { $0.className == "nginx" }, arguments: arguments,
       flags: TraefikFlags(in: KubernetesSetup()))
@@ -40,7 +43,9 @@ private struct Arrangement {
       return [path, ingress.asksForRedirect ? path.redirect : nil, path.plainPart]
         .compactMap(\.self)
     }
-    order = RouteOrder(paths, beside: rules)
+    let parts =
+      rules.flatMap { $0.plainParts(context) } + HTTPRouteMatch.plainParts(of: matches, context)
+    order = RouteOrder(paths + parts, beside: rules, and: matches)
   }
 
   /// The additions from the lowest to the highest, like `copy /admin`.
@@ -173,7 +178,7 @@ private struct Arrangement {
     let lost = Arrangement([site("/", on: "").with(["router.priority": "100"]), admin])
     #expect(lost.denial(of: lost.paths[1]) == 101)
     let vault = site("/").forNginx(["auth-type": "basic"])
-    let part = Arrangement([site("/docs", on: "").with(["router.priority": "9000"]), vault])
+    let part = Arrangement([site("/docs", on: "").with(["router.priority": "900000"]), vault])
     #expect(part.denial(of: part.paths[1]) == part.paths[1].lowest - 1)
   }
 
@@ -202,6 +207,45 @@ private struct Arrangement {
     let route = plain.path.plainAnswer(priority: plain.priority, redirects: false, aliases: [])
     #expect(route.entryPoints == ["web"] && !route.asksForTLS)
     #expect(route[router: "middlewares"] == "deny@file")
+  }
+
+  @Test(
+    "Plain HTTP for an IngressRoute that is protected only for HTTPS reaches no less specific route",
+    arguments: [["entryPoints": ["websecure"]], ["tls": [:]]] as [JSONValue])
+  func plainRule(onlySecure: JSONValue) throws {
+    func rule(_ match: String) -> [IngressRouteRule] {
+      ingressRoute(match, isProtected: true, spec: onlySecure)
+    }
+    func closed(_ others: [Ingress], _ rules: [IngressRouteRule]) -> [String] {
+      Arrangement(others, beside: rules).order.additions.filter { $0.path.role == .plain }.flatMap {
+        guard case .plain = $0.kind else { return [String]() }
+        let route = $0.path.plainAnswer(priority: $0.priority, redirects: false, aliases: [])
+        return route.hostPaths(for: .standard).map { $0.host + $0.path.path }
+      }
+    }
+    let admin = rule("Host(`a.io`) && PathPrefix(`/admin`)")
+    let open = ingressRoute("Host(`a.io`)", isProtected: false)
+    #expect(closed([site("/")], admin) == ["a.io/admin"])
+    #expect(closed([], admin + open) == ["a.io/admin"])
+    #expect(closed([], admin) == [] && closed([site("/admin")], admin) == [])
+    #expect(closed([], rule("Host(`a.io`) && PathPrefix(`/`)") + open) == [])
+
+    let any = [site("/", on: "")]
+    #expect(closed(any, rule("Host(`a.io`) || Host(`b.io`)")) == ["a.io/", "b.io/"])
+    #expect(closed(any, rule("(Host(`a.io`) || Host(`b.io`)) && Path(`/in`)")).count == 2)
+    for match in ["Host(`a.io`) || Host(`b.io`) && Path(`/in`)", "Host(`a.io`) && !Path(`/in`)"] {
+      #expect(closed(any, rule(match)) == [])
+    }
+  }
+
+  @Test("A closed port 80 takes no request from a more specific IngressRoute")
+  func plainKeeper() {
+    let vault = site("/").with(password).with(["router.tls": "true"])
+    let docs = site("/docs", on: "").with(["router.entrypoints": "web", "router.priority": "100"])
+    let hooks = ingressRoute(
+      "Host(`a.io`) && PathPrefix(`/hooks`)", isProtected: false, spec: ["entryPoints": ["web"]])
+    let additions = Arrangement([vault, docs], beside: hooks).additions
+    #expect(additions == ["denial /", "plain /", "keeper /"])
   }
 
   @Test("With the class nginx, client certificates close the path's own route for plain HTTP")

@@ -1,8 +1,11 @@
 import Basics
 import Membership
+import Projections
 
 /// The objects that muster adds for the users' Ingresses: copies, denials and redirects.
 struct AddedRoutes {
+  private static let alertLimit = 3
+
   private(set) var ingresses: [Ingress] = []
   private(set) var ingressRoutes: [Manifest<Kinds.IngressRoute>] = []
   private(set) var problems: [IngressProblem] = []
@@ -16,10 +19,18 @@ struct AddedRoutes {
       arguments: survey.providers.isOn ? TraefikPod.runningArguments(&pass) : [],
       flags: survey.flags)
     ingresses = survey.solvers.map { $0.solverCopy(survey.tlsHosts) }
-    let paths = (survey.ingresses + ingresses).flatMap {
+    var paths = (survey.ingresses + ingresses).flatMap {
       Self.paths(of: $0, survey, context, mayClose: mayDeny)
     }
-    let order = RouteOrder(paths, beside: survey.ingressRouteRules)
+    let matches = HTTPRouteMatch.all(survey.providers, &pass)
+    if mayDeny {
+      var seen: Set<String> = []
+      let ofRules = survey.ingressRouteRules.flatMap { $0.plainParts(context) }
+      let parts = ofRules + HTTPRouteMatch.plainParts(of: matches, context)
+      paths += parts.filter { seen.insert($0.identity).inserted }
+    }
+    let order = RouteOrder(paths, beside: survey.ingressRouteRules, and: matches)
+    Self.report(order.httpRoutes, &pass)
     let named = Set(survey.ingresses.flatMap(\.spec.rules).map(\.host))
     for addition in order.additions {
       let path = addition.path
@@ -54,6 +65,24 @@ struct AddedRoutes {
           + pass.command("edit", path.host.isEmpty ? path.ingress : winner.ingress))
       problem.failsHealth = true
       return problem
+    }
+  }
+
+  /// Names the HTTPRoutes that muster could not put below a protected path.
+  private static func report(_ order: HTTPRouteOrder, _ pass: inout ControllerPass) {
+    var seen: Set<String> = []
+    let outranked = order.outranked.filter { seen.insert($0.winner.object.fullName).inserted }
+    for (path, winner) in outranked.prefix(alertLimit) {
+      let route = winner.object
+      let place = escapedForDisplay(path.host + path.path.path, upTo: 200)
+      pass.alerts.append(
+        Alert(
+          IngressRouteController.protectionCondition, of: "HTTPRoute/\(route.fullName)",
+          text: "the HTTPRoute \(route.fullName) outranks the protected path \(place) of "
+            + path.ingress.fullName,
+          fix: "give it that protection as a filter, or only other hosts and paths: "
+            + "\(pass.kubectl) -n \(route.metadata.namespace) edit httproute \(route.metadata.name)"
+        ))
     }
   }
 

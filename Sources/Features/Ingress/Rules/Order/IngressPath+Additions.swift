@@ -2,8 +2,9 @@ import Basics
 
 /// The Ingresses that muster adds for a path.
 extension IngressPath {
-  /// The longest alias that muster writes.
-  private static let aliasLimit = 2000
+  /// The longest alias that muster writes. It passes an exact path of an HTTPRoute, and stays below
+  /// half of the size that Kubernetes allows for annotations.
+  private static let aliasLimit = 110_000
 
   var identity: String { "\(ingress.fullName) \(host) \(path.pathType) \(path.path)" }
 
@@ -102,7 +103,7 @@ extension IngressPath {
 
   /// Returns an Ingress that answers its plain HTTP requests, and passes none on.
   func plainAnswer(priority: Int, redirects: Bool, aliases: [String]) -> Ingress {
-    var route = answer("plain", on: [host] + aliases, priority: priority, isStrict: true)
+    var route = answer("plain", on: [host] + aliases, priority: priority, isStrict: !isLoose)
     route.metadata.annotations["muster/guards"] = ingress.fullName
     route[router: "entrypoints"] = "web"
     route[router: "middlewares"] =

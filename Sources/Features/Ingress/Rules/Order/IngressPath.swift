@@ -24,7 +24,7 @@ struct IngressPath {
   /// How much longer the rule of its canary may be.
   let canaryLength: Int
   /// Whether its prefix may end within a segment.
-  let isLoose: Bool
+  private(set) var isLoose: Bool
   /// Whether a neighbour's rewrite may have turned its prefix into a regular expression.
   let mayBePattern: Bool
   /// The entry points that its route is meant for.
@@ -123,8 +123,29 @@ struct IngressPath {
     }
     var part = self
     part.role = .plain
+    part.isLoose = false
     part.entryPoints = ["web"]
     if hasOwnRoute { part.rank[rank.count - 1] = 1 } else { part.rank[rank.count - 2] = -1 }
+    return part
+  }
+
+  /// Returns the plain HTTP requests of another kind's route that is protected only for HTTPS; nil
+  /// if no Ingress can match them. An Ingress that is never written stands in for that route.
+  /// - Parameter isLoose: whether the route's prefix may end within a segment.
+  static func plainPart<Object: APIObject>(
+    of object: Object, host: String, _ shape: PathShape, isLoose: Bool, _ context: PathContext
+  ) -> IngressPath? {
+    let text = shape.text.isEmpty ? "/" : shape.text
+    guard host.isEmpty || HostName.fitsRule(host), shape.matcher != .pattern, text.hasPrefix("/")
+    else { return nil }
+    let name = "\(Object.kind.name)/\(object.metadata.name)"
+    var standIn = Ingress(named: name, in: object.metadata.namespace)
+    standIn[router: "entrypoints"] = "websecure"
+    standIn[router: "middlewares"] = name
+    let type = shape.matcher == .exact ? "Exact" : "Prefix"
+    let place = HostPath(host: host, path: .init(text, type: type, to: OwnRoutes.noBackend))
+    var part = IngressPath(place, of: standIn, .standard, as: .protected, context).plainPart
+    part?.isLoose = isLoose && shape.isNamedPrefix
     return part
   }
 

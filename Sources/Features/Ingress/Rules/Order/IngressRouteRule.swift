@@ -42,15 +42,15 @@ struct IngressRouteRule {
     let parsed = TraefikRoute(["rule": route["match"]])
     let chosen = if case .number(let number) = route["priority"] { number } else { 0 }
     let names = parsed.arguments(of: "Host").map { $0.lowercased() }
-    let shapes =
-      parsed.arguments(of: "PathPrefix").map { PathShape($0, .prefix) }
-      + parsed.arguments(of: "Path").map { PathShape($0, .exact) }
+    let shapes = Self.shapes(in: parsed)
     let named = spec["entryPoints"].elements.map(\.text)
     self.object = object
     self.route = route
     priority = chosen == 0 ? match.utf8.count : chosen
     hosts = parsed.arguments(of: "HostRegexp").isEmpty ? names : []
+    // With `tls`, it takes no plain HTTP.
     entryPoints = Set(named.isEmpty ? Ingress.usualEntryPoints : named)
+      .subtracting(spec["tls"] == .null ? [] : ["web"])
     hasOwnPriority = chosen != 0
     isProtected = !route["middlewares"].elements.isEmpty || spec["tls"]["options"] != .null
     let syntax = route["syntax"].text
@@ -60,6 +60,44 @@ struct IngressRouteRule {
       names.count <= 1 && shapes.count <= 1 && !match.contains("||") && !match.contains("{")
       && parsed.conditions.count == names.count + shapes.count
     shape = isSimple ? shapes.first ?? PathShape("", .prefix) : nil
+  }
+
+  private static func shapes(in rule: TraefikRoute) -> [PathShape] {
+    rule.arguments(of: "PathPrefix").map { PathShape($0, .prefix) }
+      + rule.arguments(of: "Path").map { PathShape($0, .exact) }
+  }
+
+  /// Returns its plain HTTP requests if it is protected only for HTTPS, and its rule is a list of
+  /// hosts, a list of paths, or both joined by `&&`.
+  func plainParts(_ context: PathContext) -> [IngressPath] {
+    guard isProtected, entryPoints.contains("websecure"), !entryPoints.contains("web") else {
+      return []
+    }
+    let terms = route["match"].text.split(separator: "&&").map { String($0) }
+    var hosts: [String]?
+    var shapes: [PathShape]?
+    for term in terms {
+      let parsed = TraefikRoute(["rule": .string(term)])
+      let names = parsed.arguments(of: "Host").map { $0.lowercased() }
+      let paths = Self.shapes(in: parsed)
+      let isEnclosed = term.first(where: { !$0.isWhitespace }) == "("
+      guard terms.count == 1 || isEnclosed || !term.contains("||"), !term.contains("{"),
+        !parsed.conditions.isEmpty
+      else { return [] }
+      if hosts == nil, names.count == parsed.conditions.count {
+        hosts = names
+      } else if shapes == nil, paths.count == parsed.conditions.count {
+        shapes = paths
+      } else {
+        return []
+      }
+    }
+    guard !terms.isEmpty else { return [] }
+    return (hosts ?? [""]).flatMap { host in
+      (shapes ?? [PathShape("", .prefix)]).compactMap {
+        IngressPath.plainPart(of: object, host: host, $0, isLoose: true, context)
+      }
+    }
   }
 
   /// Its TLS options as an Ingress would name them, or empty for the default ones; nil if it has no

@@ -33,6 +33,12 @@ struct PathShape {
       || other.matcher != .exact && stem.hasPrefix(other.stem) || text == other.text
   }
 
+  /// Returns whether it matches all requests of another one. A pattern counts as its stem's prefix.
+  func covers(_ other: PathShape) -> Bool {
+    guard matcher != .exact else { return other.matcher == .exact && text == other.text }
+    return (other.stem + "/").hasPrefix(stem + "/")
+  }
+
   /// Returns false if it matches no request that goes on within the last segment of a prefix, as
   /// `/api-keys` does after `/api`.
   func mayMatch(beside prefix: PathShape, isStrict: Bool) -> Bool {

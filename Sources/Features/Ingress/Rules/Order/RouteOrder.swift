@@ -2,7 +2,7 @@
 ///
 /// Traefik ranks routes by the length of their rules, so the prefix `/` beats the exact `/admin`.
 /// A path that would lose gets a copy with a priority that is just high enough. An IngressRoute
-/// that the copy would pass gets a copy, too.
+/// that the copy would pass gets a copy, too. `HTTPRouteOrder` looks after the HTTPRoutes.
 ///
 /// Traefik drops a route after any error, and the next rule then gets its requests. So a denial
 /// stands just below each protected path. It answers only while that route is missing.
@@ -39,32 +39,45 @@ struct RouteOrder {
   private(set) var additions: [Addition] = []
   /// The protected paths that can have no copy, with the path that gets their requests.
   private(set) var outranked: [(path: IngressPath, winner: IngressPath)] = []
+  private(set) var httpRoutes: HTTPRouteOrder
   private let byHost: [String: [IngressPath]]
   /// In the order of their priorities.
   private let rules: [IngressRouteRule]
   /// By host. Paths are placed in the order of their ranks.
   private var placed: [String: [Placed]] = [:]
 
-  init(_ paths: [IngressPath], beside rules: [IngressRouteRule]) {
+  init(_ paths: [IngressPath], beside rules: [IngressRouteRule], and matches: [HTTPRouteMatch] = [])
+  {
     byHost = Dictionary(grouping: paths, by: \.host)
     self.rules = rules.sorted { $0.priority < $1.priority }
-    for path in paths.sorted(by: { $0.rank.lexicographicallyPrecedes($1.rank) }) {
+    httpRoutes = HTTPRouteOrder(matches)
+    let sorted = paths.sorted { $0.rank.lexicographicallyPrecedes($1.rank) }
+    repeat { placeAnew(sorted) } while httpRoutes.holdHarmfulPaths()
+  }
+
+  private mutating func placeAnew(_ paths: [IngressPath]) {
+    additions = []
+    outranked = []
+    placed = [:]
+    for path in paths {
       closeAliases(of: path)
-      guard let own = place(path) else { continue }
-      let top = path.role == .plain ? own : max(own, undoOverreach(of: path))
-      placed[path.host, default: []].append(Placed(path: path, top: top))
+      var top = place(path)
+      if let own = top, path.role != .plain { top = max(own, undoOverreach(of: path)) }
+      httpRoutes.note(path, top: top)
+      if let top { placed[path.host, default: []].append(Placed(path: path, top: top)) }
     }
   }
 
   /// Adds the routes for a path, and returns their highest priority; nil if it has no route.
   private mutating func place(_ path: IngressPath) -> Int? {
     let rivals = rivals(of: path)
-    let priorities = rivals.map(\.top) + competitors(of: path)
+    let matches = httpRoutes.rivals(of: path)
+    let priorities = rivals.map(\.top) + competitors(of: path) + matches.map(\.priority)
     let isBeaten = !priorities.isEmpty
     // Traefik takes the priority 0 for none.
     let bar = max(priorities.max() ?? 0, 0)
     switch path.role {
-    case .plain: return closePlain(path)
+    case .plain: return closePlain(path, against: matches)
     case .exposed:
       return add([.denial], for: path, above: max(bar, path.highest), isStrict: false)
     case .redirect:
@@ -79,6 +92,9 @@ struct RouteOrder {
     case .protected:
       if isBeaten, path.canRise(above: bar) {
         return add([.denial, .copy], for: path, above: max(bar, path.lowest - 1), isStrict: true)
+      }
+      if matches.contains(where: { !path.canRise(above: $0.priority) }) {
+        return add([.denial], for: path, above: bar, isStrict: true)
       }
       if let winner = rivals.last(where: { path.isExposed(by: $0.path) }) {
         outranked.append((path, winner.path))
@@ -100,19 +116,27 @@ struct RouteOrder {
 
   /// Answers plain HTTP in place of the routes that would get it; returns nil if there is none. The
   /// answer is 403, unless one of those routes may be the site's redirect.
-  private mutating func closePlain(_ path: IngressPath) -> Int? {
+  private mutating func closePlain(_ path: IngressPath, against matches: [HTTPRouteMatch]) -> Int? {
     let below = placed(for: path.host).filter { path.mayOverlap($0.path) }
     let takers = below.filter { path.isExposed(by: $0.path) }
-    let priorities = takers.map(\.top) + competitors(of: path)
+    let priorities = takers.map(\.top) + competitors(of: path) + matches.map(\.priority)
     guard let highest = priorities.max() else { return nil }
     let bar = max(highest, 0)
     let others = rules.filter { $0.mayOverlap(path) && !$0.yields(to: path) }
+    // In plain Traefik, no route below one of these gets any of the path's requests.
+    var whole = takers.filter { $0.path.shape.covers(path.shape) }.map(\.path.lowest)
+    whole += matches.filter { $0.shape.covers(path.shape) }.map(\.priority)
+    whole += rules.filter { $0.yields(to: path) && $0.shape?.covers(path.shape) == true }
+      .map(\.priority)
+    let floor = whole.max() ?? Int.min
     let redirects =
       path.ingress.asksForRedirect || takers.contains(where: \.path.mayRedirect)
-      || others.contains { $0.isProtected && $0.priority < bar }
-    additions.append(
-      Addition(kind: .plain(redirects: redirects), path: path, priority: bar + 1, isStrict: true))
-    return keep(others.filter { $0.priority >= bar }, .strict, of: path, bar + 1)
+      || others.contains { $0.isProtected && $0.priority < floor }
+      || httpRoutes.matches.contains { !$0.isOpen && $0.priority <= bar && $0.mayOverlap(path) }
+    let kind = Addition.Kind.plain(redirects: redirects)
+    additions.append(Addition(kind: kind, path: path, priority: bar + 1, isStrict: !path.isLoose))
+    let kept = others.filter { $0.priority >= floor && $0.shape?.mayOverlap(path.shape) != false }
+    return keep(kept, path.isLoose ? .loose : .strict, of: path, bar + 1)
   }
 
   /// In ingress-nginx, an alias holds for all Ingresses of a host. In Traefik it holds for one, and
@@ -126,8 +150,8 @@ struct RouteOrder {
     {
       let wins = other.highest >= path.highest - path.canaryLength
       for alias in other.aliases
-      where (wins || !path.aliases.contains(alias)) && byHost[alias] == nil
-        && HostName.fitsRule(alias)
+      where (wins || !path.aliases.contains(alias)) && HostName.fitsRule(alias)
+        && byHost[alias, default: []].allSatisfy({ $0.role == .plain })
       {
         bars[alias] = max(bars[alias] ?? 0, other.highest)
       }
@@ -239,7 +263,7 @@ struct RouteOrder {
     let hosts = byHost.filter { HostName.covers([path.host], $0.key) }
     let loose = hosts.values.flatMap { neighbours in
       neighbours.filter { other in
-        other.isLoose && path.rank.lexicographicallyPrecedes(other.rank)
+        other.isLoose && other.role != .plain && path.rank.lexicographicallyPrecedes(other.rank)
           && other.mayOverlap(path) && path.isExposed(by: other)
           && (other.host != path.host || other.shape.stem != path.shape.stem)
           && !neighbours.contains { Self.stands($0, between: path, and: other) }

@@ -7,6 +7,7 @@ struct IngressProviders {
   static let nginxClass = "nginx"
   static let nginxController = "traefik.io/ingress-nginx"
   static let standardController = "traefik.io/ingress-controller"
+  static let gatewayController = "traefik.io/gateway-controller"
   /// Traefik takes every class of its controller, but no Ingress with this label.
   static let otherClassLabel = "muster/other-class"
   /// muster gives the label this value. With any other, the owner has confirmed it.
@@ -148,6 +149,6 @@ struct IngressProviders {
     }
     objects.keep(
       Kinds.GatewayClass.self, named: "traefik",
-      ["spec": ["controllerName": "traefik.io/gateway-controller"]], &pass)
+      ["spec": ["controllerName": .string(Self.gatewayController)]], &pass)
   }
 }
