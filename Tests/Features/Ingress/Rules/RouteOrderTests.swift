@@ -210,7 +210,7 @@ struct Arrangement {
   }
 
   @Test(
-    "Plain HTTP for an IngressRoute that is protected only for HTTPS reaches no less specific route",
+    "Plain HTTP for an IngressRoute that is protected only for HTTPS reaches no wider route",
     arguments: [["entryPoints": ["websecure"]], ["tls": [:]]] as [JSONValue])
   func plainRule(onlySecure: JSONValue) throws {
     func rule(_ match: String) -> [IngressRouteRule] {
