@@ -13,7 +13,7 @@ from cluster import SERVERS, SINGLE, Cluster, Object, objects
 from machines import Machine, desk, wait_until, write
 from support import bank
 from support.checks import expect, refused
-from support.history import add_widgets, delete_namespace, now
+from support.history import WIDGETS, add_widgets, delete_namespace, now
 from support.nodes import leader
 
 ADDRESS = "10.0.0.200"
@@ -21,6 +21,26 @@ KUBECTL = "muster kubectl --namespace store"
 PSQL = f"{KUBECTL} exec -i database-0 -- psql --quiet --tuples-only --no-align -v ON_ERROR_STOP=1"
 KINDS = "secrets,configmaps,services,deployments,replicasets,statefulsets,controllerrevisions,pvc,pv,widgets,sa"
 QUESTION = "select count(*), sum(balance) from accounts;"
+UNBOUND_CLAIM = """
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: NAME}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1536Mi}}}
+"""
+NO_DEFINITIONS = """
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: no-definitions}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [apiextensions.k8s.io], apiVersions: ["*"], operations: [CREATE], resources: ["*"]}]
+  validations: [{expression: "false"}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: no-definitions}
+spec: {policyName: no-definitions, validationActions: [Deny]}
+"""
 
 
 def create(server: Machine, item: Object) -> None:
@@ -278,3 +298,47 @@ def test_undo_admission(cluster: Cluster) -> None:
         refused("and stays deleted", server, f"{KUBECTL} get {name}", "not found")
     cluster.type(server, "muster undo secret/token -n store --yes --force")
     expect("the advice works", server, f"{KUBECTL} get secret token -o yaml", "dHJvdXQ=")
+
+    require_quota_for_sum(cluster)
+    require_admission_of_definition(cluster)
+
+
+def require_quota_for_sum(cluster: Cluster) -> None:
+    """Objects that fit into a quota one by one do not come back together."""
+    server = cluster.machines[0]
+    server.shell(f"{KUBECTL} create quota room --hard count/deployments.apps=2,requests.storage=3Gi")
+    wait_until("the quota", lambda: "0/2" in server.shell(f"{KUBECTL} get quota room"))
+    for name in "a", "b":
+        server.shell(f"{KUBECTL} create deployment {name} --image busybox:lab --replicas 0")
+        server.shell(f"{KUBECTL} create -f -", stdin=UNBOUND_CLAIM.replace("NAME", name))
+    wait_until("the history", lambda: "claims/b" in server.shell("muster history pvc -n store"))
+    undo = f"muster undo namespace/store --at {now()} --yes"
+    server.shell(f"{KUBECTL} delete deployment/a deployment/b pvc/a pvc/b")
+    server.shell(f"{KUBECTL} create -f -", stdin=UNBOUND_CLAIM.replace("NAME", "c"))
+    wait_until("the count", lambda: "0/2, requests.storage: 1536Mi/" in server.shell(f"{KUBECTL} get quota room"))
+    refused("the sum is refused", server, undo, "requests.storage=3Gi of the quota store/room", "add --force")
+    refused("and stays deleted", server, f"{KUBECTL} get deployment/a", "not found")
+
+    server.shell(f"{KUBECTL} delete pvc/c")
+    wait_until("the count", lambda: "requests.storage: 0/" in server.shell(f"{KUBECTL} get quota room"))
+    expect("a sum that fits comes back", server, undo, "came back")
+    third = f"{KUBECTL} create deployment c --image busybox:lab --replicas 0"
+    refused("and the quota counts it at once", server, third, "exceeded quota")
+
+
+def require_admission_of_definition(cluster: Cluster) -> None:
+    """A CRD, which Kubernetes stores in a version that it does not serve, is asked about as well."""
+    server = cluster.machines[0]
+    name = "crd/widgets.lab.example"
+    add_widgets(server)
+    server.shell(f"muster kubectl label {name} color=red")
+    expect("an edit of a CRD is undone", server, f"muster undo {name} --yes", "color", "is as it was")
+    expect("and shown", server, f"muster history {name} --diff", "color")
+    server.shell(f"muster kubectl delete {name}")
+    expect("Kubernetes admits the CRD", server, f"muster undo {name} --dry-run", "come back as they were")
+
+    server.shell("muster kubectl apply -f -", stdin=NO_DEFINITIONS)
+    trial = "muster kubectl create --dry-run=server -f -"
+    server.shell(f"cat >/root/crd.yaml; while {trial} </root/crd.yaml; do sleep 1; done", stdin=WIDGETS)
+    refused("a policy refuses it", server, f"muster undo {name} --yes", "no-definitions", "add --force")
+    server.shell("muster kubectl delete -f -", stdin=NO_DEFINITIONS)

@@ -48,7 +48,7 @@ struct UndoCommand: AsyncParsableCommand {
   private func undo(skipsLast: Bool) async throws {
     let (typed, name) = try ObjectName.single(words)
     let directory = agent.directory
-    let (target, plan, isEdit) = try await NodeArchive.read(directory) { archive in
+    let (target, plan, admission, isEdit) = try await NodeArchive.read(directory) { archive in
       guard archive.wholeUntil != nil else {
         throw Failure("nothing was changed: an undo needs the newest changes", .timedOut)
       }
@@ -67,11 +67,11 @@ struct UndoCommand: AsyncParsableCommand {
       {
         plan = try await UndoSurvey(agent, reader, target).plan(onlyClaims: isEdit)
       }
-      if !force { try await UndoSurvey(agent, reader, target).requireAdmission(of: plan) }
-      return (target, plan, isEdit)
+      let admission = force ? nil : try await UndoAdmission(of: plan, target, reader, in: directory)
+      return (target, plan, admission, isEdit)
     }
-    guard isEdit else { return try await bringBack(target, plan) }
-    try await revert(target, claims: plan, maySkip: at == nil && !skipsLast)
+    guard isEdit else { return try await bringBack(target, plan, admission) }
+    try await revert(target, claims: plan, admission, maySkip: at == nil && !skipsLast)
   }
 
   /// Shows a plan, and returns whether to carry it out.
@@ -92,7 +92,9 @@ struct UndoCommand: AsyncParsableCommand {
     return true
   }
 
-  private func bringBack(_ target: UndoTarget, _ plan: UndoPlan) async throws {
+  private func bringBack(_ target: UndoTarget, _ plan: UndoPlan, _ admission: UndoAdmission?)
+    async throws
+  {
     let leftOut = plan.linesOfLeftOut(target.together, option: agent.directory.option)
     guard !plan.keys.isEmpty else {
       Terminal.out((plan.lines + leftOut).map { $0 + "\n" }.joined())
@@ -105,7 +107,7 @@ struct UndoCommand: AsyncParsableCommand {
     }
     let undo = try event(for: target, plan)
     guard try confirm(target, plan.lines + leftOut) else { return }
-    try await carryOut(undo)
+    try await carryOut(undo, admission)
     let count = plan.keys.count { $0.parts.resource != "ipaddresses" }
     try await awaitVolumes(of: plan)
     let outlook =
@@ -130,7 +132,8 @@ struct UndoCommand: AsyncParsableCommand {
     return undo
   }
 
-  private func carryOut(_ undo: Undo) async throws {
+  private func carryOut(_ undo: Undo, _ admission: UndoAdmission?) async throws {
+    try await admission?.chargeQuotas()
     try await ProgressStream.follow(
       API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: .seconds(600),
       lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
@@ -169,7 +172,9 @@ struct UndoCommand: AsyncParsableCommand {
   ///   - claims: those that the edit has taken away. They come back first.
   ///   - maySkip: whether it goes on to the change before, if this one has edited no field. The
   ///     last write of an undo is such a change.
-  private func revert(_ target: UndoTarget, claims: UndoPlan, maySkip: Bool) async throws {
+  private func revert(
+    _ target: UndoTarget, claims: UndoPlan, _ admission: UndoAdmission?, maySkip: Bool
+  ) async throws {
     let name = target.key.arguments
     let decoder = try ObjectDecoder(agent.directory)
     guard let past = try await decoder.decode([target.past]).first ?? nil else {
@@ -187,7 +192,7 @@ struct UndoCommand: AsyncParsableCommand {
     guard !edit.changes.isEmpty else {
       if maySkip, claims.lines.isEmpty { return try await undo(skipsLast: true) }
       Terminal.out("\(escapedForDisplay(name)) is as it was then.\n")
-      if !claims.lines.isEmpty { try await bringBack(target, claims) }
+      if !claims.lines.isEmpty { try await bringBack(target, claims, admission) }
       return
     }
     if let (claim, why) = claims.missing.filter({ !claims.replaced.contains($0.key) }).min(by: {
@@ -210,7 +215,9 @@ struct UndoCommand: AsyncParsableCommand {
       lines.append("These pods are not ready, and are replaced: \(unready.joined(separator: ", "))")
     }
     guard try confirm(target, lines + claims.lines) else { return }
-    if !claims.keys.isEmpty || !reason.isEmpty { try await carryOut(event(for: target, claims)) }
+    if !claims.keys.isEmpty || !reason.isEmpty {
+      try await carryOut(event(for: target, claims), admission)
+    }
     try await replace(at: path, with: past, as: edit, kubectl)
     let aftermath = EditAftermath(target.key, at: path, kubectl, option: agent.directory.option)
     try await aftermath.returnFields(toManagersOf: past)

@@ -69,38 +69,6 @@ struct UndoSurvey {
     return plan
   }
 
-  /// Throws unless Kubernetes would let the objects be created now. An undo writes past the API
-  /// servers, so a dry run has to ask the policies, quotas and webhooks.
-  func requireAdmission(of plan: UndoPlan) async throws {
-    let keys = Set(plan.keysForAdmission)
-    guard !keys.isEmpty else { return }
-    let stored = try archive.objects(at: target.then, where: target.concerns).loaded()
-      .filter { keys.contains($0.key) }
-    let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
-    let served = try await kubectl.servedVersions()
-    let way = "\nTo bring it back all the same, add --force"
-    var items: [JSONValue] = []
-    for (object, decoded) in zip(stored, try await decoder.decode(stored)) {
-      guard var item = decoded else {
-        let reason = decoder.whyUnreadable(object)
-        throw Failure("nothing was changed: \(object.key): \(reason)\(way)", .refused)
-      }
-      // Kubernetes refuses these fields in a new object, although it has stored them itself.
-      if object.key.parts.resource == "jobs" { item["spec"]["manualSelector"] = true }
-      if object.key.parts.resource == "pods" { item["spec"]["ephemeralContainers"] = .null }
-      if served.contains(item["apiVersion"].text) { items.append(item) }
-    }
-    guard !items.isEmpty else { return }
-    let list: JSONValue = ["apiVersion": "v1", "kind": "List", "items": .array(items)]
-    let text = String(decoding: try JSONText(encoding: list).bytes, as: UTF8.self)
-    let words = ["create", "--dry-run=server", "--validate=false", "-o", "name", "-f", "-"]
-    do {
-      _ = try await kubectl.run(words, input: text, limit: ProgramOptions.longTimeout.limit)
-    } catch let error as Failure {
-      throw Failure(error.message + way, error.exitCode)
-    }
-  }
-
   /// Reads the owners of deleted Secrets, and finds those that API servers could not read any more.
   /// - Parameter inUse: the providers and keys with which objects are encrypted now.
   private func addEncrypted(

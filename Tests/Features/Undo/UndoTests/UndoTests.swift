@@ -54,6 +54,8 @@ struct UndoTests {
     let content = try plan(now: ["namespaces/shop": object("shop")])
     #expect(content.keysForAdmission == content.keys.filter { $0 != key("ipaddresses/10.96.0.5") })
     #expect(content.keysForAdmission.count == 6)
+    #expect(try plan().keysForQuotas == [])
+    #expect(content.keysForQuotas == content.keys.filter { $0.parts.namespace == "shop" })
   }
 
   @Test("What belongs to a pod that its controller replaces is not missed, except for a claim")

@@ -39,11 +39,17 @@ package struct ObjectDecoder: Sendable {
       : "this node lacks the key with which it is encrypted. Try an older control-plane node"
   }
 
+  /// Kubernetes stores CRDs and APIServices as JSON, too, but in a version that it does not serve.
+  private static func isStoredAsServed(_ object: ObjectChange) -> Bool {
+    let converted = [ObjectKey.definitions, "apiservices.apiregistration.k8s.io"]
+    return StoredObject.isJSON(object.value) && !converted.contains(object.key.parts.resource)
+  }
+
   /// Decodes values, several of one object too. Those that cannot be read are nil.
   package func decode(_ objects: [ObjectChange]) async throws -> [JSONValue?] {
     var keys: Set<ObjectKey> = []
     var stored: [ObjectChange] = []
-    for var object in objects where canRead(object) && !StoredObject.isJSON(object.value) {
+    for var object in objects where canRead(object) && !Self.isStoredAsServed(object) {
       // A list takes the names from the values, so further versions can lie beside the first.
       if !keys.insert(object.key).inserted {
         object.key = ObjectKey("\(object.key.text)~\(object.revision)")
@@ -71,7 +77,7 @@ package struct ObjectDecoder: Sendable {
       }
     }
     return objects.map { object in
-      StoredObject.isJSON(object.value)
+      Self.isStoredAsServed(object)
         ? try? JSONText(object.value).decode(JSONValue.self)
         : listed["\(object.key.text)~\(object.revision)"]
     }

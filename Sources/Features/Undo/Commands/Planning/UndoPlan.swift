@@ -173,6 +173,11 @@ package struct UndoPlan: Sendable {
     }
   }
 
+  /// The objects that quotas have to count. A deleted namespace brings its quotas as they were.
+  var keysForQuotas: [ObjectKey] {
+    keys.filter { facts.now[ObjectKey("namespaces", named: $0.parts.namespace)] != nil }
+  }
+
   /// The namespace and the definition that an object cannot be without.
   private static func holders(of key: ObjectKey) -> [ObjectKey] {
     let parts = key.parts
