@@ -268,6 +268,8 @@ def test_board_nfs(cluster: Cluster) -> None:
         server.shell(HEALTHY)
 
         nas.unplug()
+        wait_until("the alert", lambda: "the file server 10.0.0.9" in server.attempt("muster status")[1], pause=5)
+        print("holds: status names the file server for which running pods wait")
         server.shell("muster kubectl scale deployment files --replicas 3")
         wait_until("health to name it", lambda: "does not start on" in server.attempt("muster health")[1], 400, pause=5)
         print("holds: health names a pod that cannot mount its volume")

@@ -17,7 +17,7 @@ package struct Storage: AgentFeature {
       [VolumeRestoreKeeper(agent), AutomaticRestoreKeeper(agent), StrayKeeper(agent: agent)]
     case .components:
       [
-        CopyKeeper(agent: agent), DiskKeeper(directories: directories),
+        CopyKeeper(agent: agent), DiskKeeper(directories: directories), NetworkMountKeeper(),
         TrashKeeper(directories: directories, ages: TrashAges(agent.directory)),
       ]
     case .worker, .noComponents: []

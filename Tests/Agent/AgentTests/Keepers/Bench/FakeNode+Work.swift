@@ -102,6 +102,9 @@ extension FakeNode {
     try machine.write(
       #"{"\#(directory.volumes)/trash/pvc-2.5": 604800}"#, to: "/data/trash-ages.json")
     try machine.write("", to: directory.restoredVolumes)
+    try machine.write(
+      "nas:/a /var/lib/kubelet/pods/1/volumes/kubernetes.io~nfs/a nfs4 rw 0 0\n",
+      to: "/proc/self/mounts")
     // On a full disk, two keepers would delete it, and one would cover for the other.
     if !system.isCrowded.value {
       try machine.write("", to: "/data-volumes/copies/pvc-9/pvc-9/row")

@@ -21,7 +21,7 @@ struct FakePrograms {
 
   var onlyReads: Bool {
     if name == "curl" { return !input.contains("data-raw") }
-    return name == "du"
+    return ["du", "stat"].contains(name)
       || words.contains {
         ["genkey", "pubkey", "show", "list", "-S", "--terse", "--help"].contains($0)
       }
