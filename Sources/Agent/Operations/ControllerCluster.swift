@@ -61,11 +61,10 @@ package struct ControllerCluster: NodeOperation, ControllerHost {
       return .resolved(address)
     case .connect(let host, let port):
       return .accepts(await MachineFencer(agent).accepts(host, port))
-    case .connectToService(let host, let port):
-      guard await cluster().node(named: settings.name)?.runs(.apiserver) == true else {
-        return .accepts(true)
-      }
-      return .accepts(await MachineFencer(agent).accepts(host, port))
+    case .countWebhookCalls(let server):
+      let lines = try await agent.administratorConnection.metrics(
+        of: server, startingWith: WebhookCalls.metricPrefix)
+      return .webhookCalls(WebhookCalls.parse(lines))
     }
   }
 

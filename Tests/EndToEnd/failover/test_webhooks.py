@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterator
 
 import pytest
-from cluster import SERVERS, Cluster, objects
+from cluster import SERVERS, SINGLE, Cluster, objects
 from machines import Machine, wait_until
 from support import webhook
 from support.checks import expect, refused, require, require_in_time
@@ -118,6 +118,20 @@ def test_webhook_after_blackout(cluster: Cluster, host: Machine) -> None:
     expect("health names the webhook", host, "muster health", webhook.NAME, code=1)
     follow(cluster, host, advice)
     cluster.wait_until_whole(host)
+
+
+@pytest.mark.shape(SINGLE)
+def test_webhook_with_failing_calls(cluster: Cluster, host: Machine) -> None:
+    """A webhook with a wrong certificate, and one at a dead URL, are named although no pod is missing."""
+    service = {"service": {"namespace": "policy", "name": "gate"}}
+    for kind, client in ("Validating", service), ("Mutating", {"url": "https://127.0.0.1:9/"}):
+        webhook.intercept(host, "configmaps", kind, clientConfig=client)
+        wait_until("a refusal", lambda: "failed calling webhook" in host.attempt(webhook.WRITE)[1])
+        advice = webhook.advice(host, meanwhile=webhook.WRITE)
+        expect("health names the webhook", host, "muster health", "calls from an API server fail", code=1)
+        cluster.type(host, advice)
+        webhook.wait_for_writes(host)
+        wait_until("the end of the alert", lambda: webhook.NAME not in host.attempt("muster status")[1], pause=2)
 
 
 def join_worker(cluster: Cluster, asked: Machine) -> Machine:

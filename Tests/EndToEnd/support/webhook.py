@@ -59,11 +59,12 @@ def deploy(server: Machine) -> None:
 
 
 def remove(server: Machine) -> None:
-    server.shell("muster kubectl delete --ignore-not-found validatingwebhookconfiguration/gate")
+    for kind in "validating", "mutating":
+        server.shell(f"muster kubectl delete --ignore-not-found {kind}webhookconfiguration/gate")
     server.shell("muster kubectl delete --namespace policy deployments,replicasets,pods --all --wait=false")
 
 
-def intercept(server: Machine, resources: str, **selectors: Object) -> None:
+def intercept(server: Machine, resources: str, kind: str = "Validating", **fields: Object) -> None:
     """Has the API servers ask the webhook about each write of those resources."""
     operations = ["CREATE"] if resources == "pods" else ["*"]
     webhook = {
@@ -80,9 +81,9 @@ def intercept(server: Machine, resources: str, **selectors: Object) -> None:
     }
     configuration = {
         "apiVersion": "admissionregistration.k8s.io/v1",
-        "kind": "ValidatingWebhookConfiguration",
+        "kind": f"{kind}WebhookConfiguration",
         "metadata": {"name": "gate"},
-        "webhooks": [webhook | selectors],
+        "webhooks": [webhook | fields],
     }
     server.shell("muster kubectl apply -f -", stdin=json.dumps(configuration))
 
@@ -99,10 +100,11 @@ def ready_pod(server: Machine) -> Object:
     return wait_until("the webhook's pod", find, pause=1)
 
 
-def advice(server: Machine) -> str:
+def advice(server: Machine, meanwhile: str = "true") -> str:
     """Waits until `status` names the webhook, and returns the command that it prints."""
 
     def find() -> str | None:
+        server.attempt(meanwhile)
         lines = server.attempt("muster status")[1].splitlines()
         return next((line for line in lines if f"needs the webhook {NAME}" in line), None)
 

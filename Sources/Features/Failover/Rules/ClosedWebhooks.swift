@@ -1,11 +1,15 @@
 import Basics
 import Membership
 
-/// The webhooks of one configuration that fail closed, and that one Service serves.
+/// The webhooks of one configuration that fail closed, and that one Service serves, or none.
 struct ClosedWebhooks {
   /// The configuration as kubectl takes it, like `validatingwebhookconfiguration/policy`.
   let configuration: String
-  let backend: Webhook.Backend
+  /// Its `resourceVersion`.
+  let version: String
+  let isMutating: Bool
+  /// Nil if API servers call them at URLs.
+  let backend: Webhook.Backend?
   let webhooks: [Webhook]
 
   /// Returns all that are known, in a stable order.
@@ -20,39 +24,34 @@ struct ClosedWebhooks {
     for configuration in pass.listIfKnown(WebhookConfiguration<Kind>.all) ?? ObjectList() {
       let name = "\(Kind.kind.name.lowercased())/\(configuration.fullName)"
       let closed = configuration.webhooks.filter(\.failsClosed)
-      var seen: Set<Webhook.Backend> = []
-      for backend in closed.compactMap(\.backend) where seen.insert(backend).inserted {
-        let served = closed.filter { $0.backend == backend }
-        found.append(ClosedWebhooks(configuration: name, backend: backend, webhooks: served))
+      var seen: Set<Webhook.Backend?> = []
+      for backend in closed.map(\.backend) where seen.insert(backend).inserted {
+        found.append(
+          ClosedWebhooks(
+            configuration: name, version: configuration.metadata.resourceVersion,
+            isMutating: Kind.self == Kinds.MutatingWebhooks.self, backend: backend,
+            webhooks: closed.filter { $0.backend == backend }))
       }
     }
     return found
   }
 
-  /// Returns the addresses of the Service's ready endpoints; nil if they are not known, or if the
-  /// Service is only another name. Machines that are down do not count, since the webhook may keep
-  /// Kubernetes from noting their loss.
-  func endpoints(_ pass: inout ControllerPass) -> Set<String>? {
-    guard let services = services(&pass) else { return nil }
-    guard !services.isEmpty else { return [] }
+  /// Returns whether their Service is known to be missing, or to have no ready endpoint. Machines
+  /// that are down do not count, since the webhook may keep Kubernetes from noting their loss.
+  func hasNoPod(_ pass: inout ControllerPass) -> Bool {
+    guard let backend,
+      let services = pass.listIfKnown(Service.named(backend.name, in: backend.namespace))
+    else { return false }
+    guard !services.isEmpty else { return true }
+    // A Service that is only another name has no endpoints.
+    let hasAddress = services.compactMap(\.spec.clusterIP).contains { AddressPool.host($0) != nil }
     let query = ObjectQuery<EndpointSlice>(
       namespace: backend.namespace, labels: [EndpointSlice.serviceLabel: backend.name])
-    guard address(&pass) != nil, let slices = pass.listIfKnown(query) else { return nil }
+    guard hasAddress, let slices = pass.listIfKnown(query) else { return false }
     let down = pass.cluster.setup.failover.outages.keys.map(pass.cluster.name)
-    let ready = slices.flatMap(\.endpoints).filter { endpoint in
-      endpoint.conditions["ready"] != false && !down.contains { $0 == endpoint.nodeName }
+    return slices.flatMap(\.endpoints).allSatisfy { endpoint in
+      endpoint.conditions["ready"] == false || down.contains { $0 == endpoint.nodeName }
     }
-    return Set(ready.flatMap(\.addresses))
-  }
-
-  /// Returns the address at which API servers call them; nil if there is none.
-  func address(_ pass: inout ControllerPass) -> Host? {
-    let addresses = services(&pass)?.compactMap(\.spec.clusterIP) ?? []
-    return addresses.compactMap(AddressPool.host).first
-  }
-
-  private func services(_ pass: inout ControllerPass) -> ObjectList<Service>? {
-    pass.listIfKnown(Service.named(backend.name, in: backend.namespace))
   }
 }
 
@@ -61,7 +60,7 @@ extension ControllerPass {
   /// pod were deleted then, it would stay down even after that pod's machine has returned.
   mutating func replaceable(among pods: [Pod]) -> [Pod] {
     guard !pods.isEmpty else { return [] }
-    let down = ClosedWebhooks.all(&self).filter { $0.endpoints(&self)?.isEmpty == true }
+    let down = ClosedWebhooks.all(&self).filter { $0.hasNoPod(&self) }
     guard !down.isEmpty else { return pods }
     let namespaces = listIfKnown(Namespace.all)
     return pods.filter { pod in

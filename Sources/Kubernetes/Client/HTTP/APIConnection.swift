@@ -74,6 +74,21 @@ package final class APIConnection: Sendable {
     try await Session(to: server, credentials.current(), group: group).readiness() == .ok
   }
 
+  /// Returns some lines of a particular server's metrics. That takes a connection of its own.
+  package func metrics(of server: Address, startingWith prefix: String) async throws -> [String] {
+    let session = try Session(to: server, credentials.current(), group: group)
+    defer { session.close() }
+    let request = try HTTPClient.Request(url: session.request("/metrics").url)
+    // Unlike that of `execute(_:timeout:)`, this deadline covers the body.
+    let response = try await session.http.execute(request: request, deadline: .now() + .seconds(30))
+      .get()
+    guard response.status == .ok, let body = response.body else {
+      throw RefusedRequest(status: response.status.code, words: nil)
+    }
+    return Array(buffer: body).split(separator: UInt8(ascii: "\n"))
+      .filter { $0.starts(with: prefix.utf8) }.map { String(decoding: $0, as: UTF8.self) }
+  }
+
   /// Returns the open session if it leads to one of these servers, and else a new one.
   func session(toOneOf servers: [Address]) throws -> Session {
     guard let first = servers.first else { throw Failure("the cluster has no API server") }

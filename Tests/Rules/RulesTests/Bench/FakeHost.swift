@@ -153,7 +153,8 @@ final class FakeHost: ControllerHost {
   private func answer(_ errand: HostErrand) -> HostErrand.Answer {
     switch errand {
     case .resolve(let host): .resolved(host)
-    case .connect, .connectToService: .accepts(true)
+    case .connect: .accepts(true)
+    case .countWebhookCalls: .webhookCalls([:])
     }
   }
 
