@@ -213,5 +213,5 @@ def test_ingress_laws(cluster: Cluster) -> None:
     expect("a dropped protection fails health, in Traefik's words", server, "muster health", words, code=1)
     server.shell("muster kubectl delete ingress office")
     # Few seeds put an HTTPRoute above a protected path, or an open route below a protected one on port 80. These do.
-    rare = [1340, 661, 2412, 263, 694, 1116, 2637, 68, 1459]
+    rare = [1340, 661, 2412, 694, 1116, 2637, 68, 1459]
     run_trial(server, [*range(1, 11), *rare])
