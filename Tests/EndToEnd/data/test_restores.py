@@ -258,7 +258,7 @@ def test_rehearsal(cluster: Cluster) -> None:
     outside = f"{notes.IN_POD} timeout 5 /busybox wget -q -O /dev/null {server.address}:10256/healthz"
     refused("a pod reaches nothing outside", spare, outside, "refused")
     cluster.type(spare, f"muster set pod-isolation.allow={server.address}/32")
-    wait_until("an admitted network", lambda: spare.shell(outside), pause=1)
+    wait_until("an admitted network", lambda: spare.shell(f"{outside} && echo reached"), pause=1)
     spare.scrap()
     notes.require("the real application is as it was", server, "real")
     server.shell(f"{notes.KUBECTL} delete -f -", stdin=OUTREACHING)

@@ -1,4 +1,5 @@
 import Fakes
+import Platform
 import Testing
 
 @testable import VolumesFeature
