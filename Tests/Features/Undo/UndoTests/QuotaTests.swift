@@ -13,7 +13,8 @@ struct QuotaTests {
         {"restartPolicy": "Always", "resources": {"requests": {"cpu": "100m", "memory": "1Mi"}}},
         {"resources": {"requests": {"cpu": "1"}}}],
       "containers": [
-        {"resources": {"requests": {"cpu": "200m", "memory": "1Ki"}, "limits": {"memory": "1e6"}}}]}}
+        {"resources": {"requests": {"cpu": "200m", "memory": "1Ki"},
+           "limits": {"memory": "1e6"}}}]}}
     """
   private static let objects = [
     "pods/shop/a": pod, "pods/shop/b": pod, "pods/other/a": pod,
