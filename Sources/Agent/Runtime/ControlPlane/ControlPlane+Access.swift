@@ -14,7 +14,12 @@ extension ControlPlane: ControlPlaneAccess, HookLogSource {
   package func isLeading() async -> Bool { await driver.withReplica(\.isLeader) }
 
   package func hasQuorum() async -> Bool {
-    hasLeader ? await availability()?.quorumHeld ?? true : false
+    // A follower whose disk takes no writes gets no events, as if it were cut off.
+    let isStalled = await driver.withReplica {
+      !$0.isLeader && $0.observation[$0.options.node] == .stalled
+    }
+    guard hasLeader, !isStalled else { return false }
+    return await availability()?.quorumHeld ?? true
   }
 
   package func takesWrites() async -> Bool { await availability()?.verdict.takesWrites == true }

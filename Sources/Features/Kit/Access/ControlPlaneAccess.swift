@@ -10,7 +10,7 @@ package protocol ControlPlaneAccess: ClusterLog, AnyObject {
   var objects: any DatastoreAccess { get }
   /// Returns whether this node believes that it leads.
   func isLeading() async -> Bool
-  /// Returns whether this node knows a leader that can commit events.
+  /// Returns whether this node knows a leader that can commit events, and can store them.
   func hasQuorum() async -> Bool
   /// Returns whether both Raft groups take writes, as far as this node observes them now.
   func takesWrites() async -> Bool

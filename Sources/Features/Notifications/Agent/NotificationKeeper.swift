@@ -53,7 +53,7 @@ struct NotificationKeeper: Keeper {
       condition, of: node, text: "on \(node), muster cannot \(duty): \(reason)", fix: channel.fix)
   }
 
-  func stop() { survey.note(hasSent: false, through: channel.kind) }
+  func stop() { survey.note(hasSent: false, fails: false, through: channel.kind) }
 
   mutating func pass(_ pass: inout KeeperPass) async throws {
     let cluster = await log.cluster()
@@ -84,7 +84,9 @@ struct NotificationKeeper: Keeper {
     } else {
       await remind(in: cluster, isOnDuty: view.rank == 0 || lacksQuorumSince != nil)
     }
-    survey.note(hasSent: queue.hasToldOfQuorum, through: channel.kind)
+    survey.note(
+      hasSent: queue.hasToldOfQuorum, fails: backoff.reason != nil && unfinished == nil,
+      through: channel.kind)
     if owesRecord, lacksQuorumSince == nil {
       let record = queue.record(of: channel.kind)
       lastRecord = record

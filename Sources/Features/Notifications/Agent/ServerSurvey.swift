@@ -12,20 +12,25 @@ struct ServerSurvey: Sendable {
 
   private let agent: any NodeAccess
   private let sent = Shared<Set<DeliveryRecord.Channel>>([])
+  private let failing = Shared<Set<DeliveryRecord.Channel>>([])
 
   init(_ agent: any NodeAccess) { self.agent = agent }
 
-  /// Notes whether this server has delivered the news of its present loss of the quorum.
-  func note(hasSent: Bool, through channel: DeliveryRecord.Channel) {
+  /// Notes whether this server has delivered the news of its present loss of the quorum, and
+  /// whether its last delivery has failed.
+  func note(hasSent: Bool, fails: Bool, through channel: DeliveryRecord.Channel) {
     sent.withLock { $0 = hasSent ? $0.union([channel]) : $0.subtracting([channel]) }
+    failing.withLock { $0 = fails ? $0.union([channel]) : $0.subtracting([channel]) }
   }
 
   /// Returns this server's state for each channel, by its name.
   func answer() async throws -> [String: String] {
     let hasQuorum = try await agent.controlPlane("report on its quorum").hasQuorum()
     let states = DeliveryRecord.Channel.allCases.map { channel in
+      // Messages that do not arrive cover nobody.
+      let covers = hasQuorum && !failing.value.contains(channel)
       let state: PeerState =
-        hasQuorum ? .hasQuorum : sent.value.contains(channel) ? .hasSent : .waits
+        covers ? .hasQuorum : sent.value.contains(channel) ? .hasSent : .waits
       return (channel.rawValue, state.rawValue)
     }
     return Dictionary(uniqueKeysWithValues: states)

@@ -22,6 +22,7 @@ final class SimulatedAgent {
   private var adopted: UInt64
   private var lacksQuorumSince: Timestamp?
   private var owesRecord = false
+  private var hasFailedToSend = false
   /// The request that records a delivery, while the notifier waits for its answer.
   private var recording: Int?
   private var incidents: IncidentTracker
@@ -57,6 +58,7 @@ final class SimulatedAgent {
 
   private var hasQuorum: Bool {
     guard let running = node.running, running.replica.leader != nil else { return false }
+    if !node.isLeader, running.replica.observation[node.id] == .stalled { return false }
     return running.replica.awaitsLeaderReport
       || Verdict(node.cluster, running.replica.observedHealth.observation).quorumHeld
   }
@@ -78,12 +80,15 @@ final class SimulatedAgent {
       view.concerns.map { withBug($0, in: cluster) }, readIncidents(of: cluster),
       record: recorded?.value, at: now)
     let isCurrent = cluster.lastIndex == world.truth.lastIndex
-    if let news = queue.next(at: now, rank: view.rank), isCurrent || !news.needsCurrentLog,
-      trial.deliver(
-        OwnerMessage(news, cluster: "c", name: nil, sender: "", at: clock.wall), from: node)
-    {
-      queue.noteDelivery(of: news, at: now)
-      owesRecord = true
+    hasFailedToSend = false
+    if let news = queue.next(at: now, rank: view.rank), isCurrent || !news.needsCurrentLog {
+      let message = OwnerMessage(news, cluster: "c", name: nil, sender: "", at: clock.wall)
+      if trial.deliver(message, from: node) {
+        queue.noteDelivery(of: news, at: now)
+        owesRecord = true
+      } else {
+        hasFailedToSend = true
+      }
     }
     guard owesRecord, lacksQuorumSince == nil else { return }
     recording = trial.ask(.setUp(.notified(queue.record(of: .url))), at: node)
@@ -98,8 +103,8 @@ final class SimulatedAgent {
     lacksQuorumSince = since
     var peers: [NodeID: ServerConcerns.PeerState] = [:]
     for peer in trial.agents(answering: node) where peer !== self {
-      peers[peer.node.id] =
-        peer.hasQuorum ? .hasQuorum : peer.queue.hasToldOfQuorum ? .hasSent : .waits
+      let covers = peer.hasQuorum && !peer.hasFailedToSend
+      peers[peer.node.id] = covers ? .hasQuorum : peer.queue.hasToldOfQuorum ? .hasSent : .waits
     }
     return ServerConcerns(
       on: node.id, in: cluster, withoutQuorumSince: since, peers: peers, stopped: [],
