@@ -92,6 +92,24 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
   }
 
+  @Test("A server whose full disk keeps the events from it speaks up if the leader cannot send")
+  func onlySenderWithFullDisk() {
+    let faults = [
+      LongFault(.fullDisk, at: 1, during: 10..<150), LongFault(.noRoute, at: 0, during: 0..<150),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
+  }
+
+  @Test("No all-clear comes before the log has what still fails after an outage")
+  func earlyAllClear() {
+    let faults = [
+      LongFault(.pause, at: 2, during: 99..<286), LongFault(.fullDisk, at: 1, during: 110..<228),
+      LongFault(.wrongClock(-4850), during: 86..<173),
+    ]
+    let trial = OwnerTrial(seed: 10_830_641, plan: FaultPlan(servers: 3, faults))
+    #expect(trial.world.violation == nil)
+  }
+
   @Test("The last server in line sends in time")
   func lastInLine() {
     let faults = [

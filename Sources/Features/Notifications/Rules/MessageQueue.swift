@@ -70,6 +70,11 @@ package struct MessageQueue: Sendable {
     incidents = rows.filter { $0.endIndex ?? .max > through }
     if let record { adopt(record, at: now) }
     seen = Self.firstSeen(concerns.filter { !$0.isExcused }.map(\.trouble.key), seen, at: now)
+    if concerns.contains(where: { $0.impact == .quorum }) {
+      // Ends count anew after an outage, since the log must first learn what still fails.
+      seenEnds = [:]
+      for key in told.keys { told[key]?.lastSeen = now }
+    }
     seenEnds = Self.firstSeen(ended.map(\.id), seenEnds, at: now)
     for incident in incidents
     where incident.troubles.contains(where: { told[$1] != nil || record?.open.contains($0) == true }
