@@ -34,7 +34,10 @@ extension OwnerTrial {
     }
     guard faults != before else { return }
     let begun = faults.filter { !before.contains($0) }
-    if begun.contains(where: \.kind.isPlanned) { hasWrittenSinceShutdown = false }
+    if begun.contains(where: \.kind.isPlanned) {
+      hasWrittenSinceShutdown = false
+      uninformed += world.nodes.filter { !$0.isUp }
+    }
     if !hasWrittenSinceShutdown { unwrittenDisks += begun.filter(\.kind.isOfDisk) }
     world.restoreLinks()
     for node in world.nodes {

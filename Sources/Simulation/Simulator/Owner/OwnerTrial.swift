@@ -34,6 +34,8 @@ package final class OwnerTrial {
   var hasWrittenSinceShutdown = true
   /// The disks that have broken since then. Nobody can know of them.
   var unwrittenDisks: [LongFault] = []
+  /// The servers that were off when planned work began, and have seen no quorum since.
+  var uninformed: [SimulatedNode] = []
 
   private var observer = OutsideObserver(at: 0)
   /// By server; nil while it is down.
@@ -197,6 +199,7 @@ package final class OwnerTrial {
         endpoint = place
         hasWrittenSinceShutdown = true
         unwrittenDisks = []
+        uninformed.removeAll(where: runs)
         observer.noteWrite(at: world.now)
       }
     }
@@ -226,6 +229,8 @@ package final class OwnerTrial {
       }
     }
     if faults.contains(where: { !$0.kind.isPlanned }) { observer.expectsMessages = true }
+    // Such a server cannot know that an outage is planned.
+    if !hasWrites, uninformed.contains(where: runs) { observer.expectsMessages = true }
     let badDisks = faults.filter { $0.kind.isOfDisk && !unwrittenDisks.contains($0) }
     observer.suffer(harms, hasBadDisk: !badDisks.isEmpty, at: world.now)
     let hidesDisk = world.nodes.contains { !runs($0) && hasBadDisk($0) }
@@ -244,7 +249,9 @@ package final class OwnerTrial {
   private func judgePast() {
     let start = world.now - time * second
     var moments = observer.badMoments[...]
-    let times = moments.map { NodeClock.wall(at: $0.time) }
+    // The agents act at these moments. If the log's time then stands still, that very millisecond
+    // has all the later events.
+    let times = moments.map { NodeClock.wall(at: $0.time + 500 * millisecond) }
     world.replayPast(at: times, readsNotes: bug != .trustsSilence) { _, past in
       guard let (moment, period) = moments.popFirst() else { return }
       let server = world.nodes.first { $0.name == period.harm.server }
