@@ -17,7 +17,8 @@ struct UndoAdmission {
     of plan: UndoPlan, _ target: UndoTarget, _ archive: ArchiveReader, in directory: DataDirectory
   ) async throws {
     guard !plan.keys.isEmpty else { return nil }
-    let (asked, counted) = (Set(plan.keysForAdmission), Set(plan.keysForQuotas))
+    let asked = Set(plan.keysForAdmission)
+    let counted = Set(plan.keysForQuotas)
     let stored = try target.objects(at: target.then, in: archive)
       .filter { asked.contains($0.change.key) || counted.contains($0.change.key) }.loaded()
     let decoder = try ObjectDecoder(directory)
