@@ -110,6 +110,26 @@ struct OwnerTests {
     #expect(trial.world.violation == nil)
   }
 
+  @Test("The start of a server does not prolong another one's planned work")
+  func startDuringReboot() {
+    let faults = [
+      LongFault(.maintenance, at: 0, during: 97..<351), LongFault(.reboot, at: 1, during: 96..<876),
+    ]
+    let world = OwnerTrial(seed: 10_840_311, plan: FaultPlan(servers: 2, faults)).world
+    #expect(world.violation == nil)
+  }
+
+  @Test("An old all-clear in the log does not stand for that of a newer alarm")
+  func oldAllClear() {
+    let faults = [
+      LongFault(.reboot, at: 0, during: 129..<909),
+      LongFault(.maintenance, at: 1, during: 58..<838),
+      LongFault(.wrongClock(6698), during: 23..<165),
+    ]
+    let world = OwnerTrial(seed: 10_840_530, plan: FaultPlan(servers: 2, faults)).world
+    #expect(world.violation == nil)
+  }
+
   @Test("The last server in line sends in time")
   func lastInLine() {
     let faults = [

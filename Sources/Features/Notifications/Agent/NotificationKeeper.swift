@@ -23,13 +23,10 @@ struct NotificationKeeper: Keeper {
   private var queue = MessageQueue(after: 0)
   /// The index of the newest `incident.notified` that the queue knows.
   private var adopted: UInt64 = 0
-  /// Whether a message was delivered that the log does not have yet.
-  private var owesRecord = false
   private var lastRecord: DeliveryRecord?
   /// A message that some receivers still lack. It is recorded, so only this server repeats it.
   private var unfinished: OwnerMessage.News?
-  /// Nil while this server has a quorum.
-  private var lacksQuorumSince: Timestamp?
+  private var quorum = QuorumWatch()
   private var nextReminder = Instant.zero
   private var backoff = DeliveryBackoff()
 
@@ -82,16 +79,16 @@ struct NotificationKeeper: Keeper {
     } else if let unfinished {
       if backoff.allowsAttempt(at: now) { _ = await deliver(unfinished, in: cluster) }
     } else {
-      await remind(in: cluster, isOnDuty: view.rank == 0 || lacksQuorumSince != nil)
+      await remind(in: cluster, isOnDuty: view.rank == 0 || quorum.lack != nil)
     }
     survey.note(
       hasSent: queue.hasToldOfQuorum, fails: backoff.reason != nil && unfinished == nil,
       through: channel.kind)
-    if owesRecord, lacksQuorumSince == nil {
+    if queue.owesRecord, quorum.lack == nil {
       let record = queue.record(of: channel.kind)
       lastRecord = record
       try await agent.append(.notified(record), actor: agent.file.name)
-      owesRecord = false
+      queue.noteRecording()
     }
     _ = try incidents.get()
     if let reason = backoff.reason {
@@ -106,29 +103,26 @@ struct NotificationKeeper: Keeper {
     feed = log.makeIncidentFeed()
     queue = MessageQueue(after: start?.index ?? 0)
     adopted = start.flatMap { $0.voidsEarlierRecords ? $0.index : nil } ?? 0
-    owesRecord = false
     unfinished = nil
     backoff = DeliveryBackoff()
   }
 
   private mutating func look(at cluster: Cluster, from own: NodeID) async -> ServerConcerns {
     let wall = agent.clock.wall
-    if await log.hasQuorum() {
-      lacksQuorumSince = nil
+    quorum.note(isHeld: await log.hasQuorum(), in: cluster, at: wall)
+    guard let lack = quorum.lack else {
       return ServerConcerns(on: own, in: cluster, isLeading: await log.isLeading(), at: wall)
     }
-    let since = lacksQuorumSince ?? wall
-    lacksQuorumSince = since
     let peers = await survey.peers(in: cluster, about: channel.kind)
     return ServerConcerns(
-      on: own, in: cluster, withoutQuorumSince: since, peers: peers, stopped: agent.stoppedNodes,
+      on: own, in: cluster, lack: lack, peers: peers, stopped: agent.stoppedNodes,
       unfitness: await log.unfitness(), at: wall)
   }
 
   private mutating func send(_ due: OwnerMessage.News, in cluster: Cluster) async {
     guard backoff.allowsAttempt(at: now) else { return }
     // The record of another server may not be applied yet. In doubt, the message comes twice.
-    if lacksQuorumSince == nil, await log.confirm(within: ServerConcerns.interval) {
+    if quorum.lack == nil, await log.confirm(within: ServerConcerns.interval) {
       let record = await log.cluster().setup.deliveries[channel.kind]
       guard record == cluster.setup.deliveries[channel.kind] else { return }
     } else if due.needsCurrentLog {
@@ -138,14 +132,13 @@ struct NotificationKeeper: Keeper {
     news.starved = await survey.starvedNodes(behind: news.new, in: cluster)
     guard await deliver(news, in: cluster) else { return }
     queue.noteDelivery(of: news, at: now)
-    owesRecord = true
     nextReminder = now + Self.minute
   }
 
   /// Repeats all that is still true, for a receiver that needs it.
   private mutating func remind(in cluster: Cluster, isOnDuty: Bool) async {
     guard channel.needsReminders, isOnDuty, let news = queue.reminder,
-      lacksQuorumSince == nil || queue.hasToldOfQuorum
+      quorum.lack == nil || queue.hasToldOfQuorum
     else { return backoff = DeliveryBackoff() }
     guard now >= nextReminder, backoff.allowsAttempt(at: now) else { return }
     if await deliver(news, in: cluster) { nextReminder = now + Self.minute }

@@ -65,7 +65,7 @@ package struct Concern: Equatable, Sendable {
   ///   - stopped: the names of the nodes that have announced a stop.
   package static func noQuorum(
     on own: NodeID, in cluster: Cluster, answering: Set<NodeID>, stopped: [String],
-    since: Timestamp, at now: Timestamp
+    lack: QuorumWatch.Lack, at now: Timestamp
   ) -> Concern {
     let name = cluster.name(of: own)
     let silent = cluster.controlPlane.filter { $0.id != own && !answering.contains($0.id) }
@@ -75,7 +75,7 @@ package struct Concern: Equatable, Sendable {
       : "\(name) gets no answer from \(joinedList(silent.map(\.name).sorted(), "and"))"
     let trouble = Trouble(
       noQuorum, cause: "\(cause). Unless other servers have a quorum, the cluster takes no writes",
-      fix: "on \(name): muster status", since: since)
+      fix: "on \(name): muster status", since: lack.since)
     var concern = Concern(trouble, at: 0, impact: .quorum)
     let voters = silent.filter { cluster.voters.contains($0.id) }
     // If a majority answers, something else has failed, too.
@@ -83,7 +83,7 @@ package struct Concern: Equatable, Sendable {
       !voters.isEmpty && 2 * voters.count >= cluster.voters.count
       && voters.allSatisfy { voter in
         let key = Trouble.Key(Trouble.server, of: voter.name)
-        let start = cluster.troubles[key]?.trouble.since ?? since
+        let start = cluster.troubles[key]?.trouble.since ?? lack.othersAwaySince
         return stopped.contains(voter.name)
           || cluster.excusesAbsence(of: voter.id, since: start, at: now)
       }

@@ -30,6 +30,8 @@ package struct MessageQueue: Sendable {
   /// What the last record names, and is no concern. An incident with such an id may still be open.
   private var inherited: Set<UInt64> = []
   private var lastMessage: Instant?
+  /// Whether this server has delivered a message that the log does not have yet.
+  package private(set) var owesRecord = false
 
   private var hasLooked = false
   private var concerns: [Concern] = []
@@ -118,14 +120,20 @@ package struct MessageQueue: Sendable {
     isAlarmed = !told.isEmpty
     lastMessage = now
     dueSince = nil
+    owesRecord = true
   }
 
+  /// Notes that the log has got `record(of:)`.
+  package mutating func noteRecording() { owesRecord = false }
+
   private mutating func adopt(_ record: DeliveryRecord, at now: Instant) {
+    // A server that catches up reads records that are older than its own last alarm.
+    let keepsAlarm = owesRecord && isAlarmed
     // A leader of release 0.7.0 records only the incidents that it has announced itself.
-    if record.open.isEmpty {
+    if record.open.isEmpty, !keepsAlarm {
       told = told.filter { _, entry in concerns.contains { $0.index == entry.concern.index } }
     }
-    isAlarmed = !record.open.isEmpty || !told.isEmpty
+    isAlarmed = keepsAlarm || !record.open.isEmpty || !told.isEmpty
     inherited = Set(record.open).subtracting(concerns.map(\.index))
     for var concern in concerns where record.open.contains(concern.index) {
       // It has got worse since that message.

@@ -27,24 +27,24 @@ package struct ServerConcerns: Sendable {
     rank = isLeading ? 0 : 1 + followers.count { $0.id < own }
   }
 
-  /// Takes the view of a server that has had no quorum since some time.
+  /// Takes the view of a server that has no quorum.
   /// - Parameters:
   ///   - peers: the other servers that answer.
   ///   - stopped: the names of the nodes that have announced a stop.
   ///   - unfitness: what is wrong with its own disk or datastore. No leader can record that, and no
   ///     work on another node excuses it.
   package init(
-    on own: NodeID, in cluster: Cluster, withoutQuorumSince since: Timestamp,
+    on own: NodeID, in cluster: Cluster, lack: QuorumWatch.Lack,
     peers: [NodeID: PeerState], stopped: [String], unfitness: String?, at now: Timestamp
   ) {
-    var lack = Concern.noQuorum(
-      on: own, in: cluster, answering: Set(peers.keys), stopped: stopped, since: since, at: now)
+    var concern = Concern.noQuorum(
+      on: own, in: cluster, answering: Set(peers.keys), stopped: stopped, lack: lack, at: now)
     if let unfitness {
-      lack.trouble.cause += ". On \(cluster.name(of: own)), \(unfitness)"
-      lack.isExcused = false
+      concern.trouble.cause += ". On \(cluster.name(of: own)), \(unfitness)"
+      concern.isExcused = false
     }
-    if peers.values.contains(where: { $0 != .waits }) { lack.isExcused = true }
-    concerns = [lack] + Concern.all(in: cluster, at: now)
+    if peers.values.contains(where: { $0 != .waits }) { concern.isExcused = true }
+    concerns = [concern] + Concern.all(in: cluster, at: now)
     rank = peers.keys.count { $0 < own }
   }
 }

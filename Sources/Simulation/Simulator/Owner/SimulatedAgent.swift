@@ -20,8 +20,7 @@ final class SimulatedAgent {
 
   private var queue: MessageQueue
   private var adopted: UInt64
-  private var lacksQuorumSince: Timestamp?
-  private var owesRecord = false
+  private var quorum = QuorumWatch()
   private var hasFailedToSend = false
   /// The request that records a delivery, while the notifier waits for its answer.
   private var recording: Int?
@@ -68,7 +67,7 @@ final class SimulatedAgent {
   private func notify() {
     if let recording {
       if world.operations[recording].state == .open { return }
-      if case .committed = world.operations[recording].state { owesRecord = false }
+      if case .committed = world.operations[recording].state { queue.noteRecording() }
       self.recording = nil
     }
     let cluster = node.cluster
@@ -85,29 +84,26 @@ final class SimulatedAgent {
       let message = OwnerMessage(news, cluster: "c", name: nil, sender: "", at: clock.wall)
       if trial.deliver(message, from: node) {
         queue.noteDelivery(of: news, at: now)
-        owesRecord = true
       } else {
         hasFailedToSend = true
       }
     }
-    guard owesRecord, lacksQuorumSince == nil else { return }
+    guard queue.owesRecord, quorum.lack == nil else { return }
     recording = trial.ask(.setUp(.notified(queue.record(of: .url))), at: node)
   }
 
   private func look(at cluster: Cluster) -> ServerConcerns {
-    if hasQuorum {
-      lacksQuorumSince = nil
+    quorum.note(isHeld: hasQuorum, in: cluster, at: clock.wall)
+    guard let lack = quorum.lack else {
       return ServerConcerns(on: node.id, in: cluster, isLeading: node.isLeader, at: clock.wall)
     }
-    let since = lacksQuorumSince ?? clock.wall
-    lacksQuorumSince = since
     var peers: [NodeID: ServerConcerns.PeerState] = [:]
     for peer in trial.agents(answering: node) where peer !== self {
       let covers = peer.hasQuorum && !peer.hasFailedToSend
       peers[peer.node.id] = covers ? .hasQuorum : peer.queue.hasToldOfQuorum ? .hasSent : .waits
     }
     return ServerConcerns(
-      on: node.id, in: cluster, withoutQuorumSince: since, peers: peers, stopped: [],
+      on: node.id, in: cluster, lack: lack, peers: peers, stopped: [],
       unfitness: node.running?.replica.unfitness, at: clock.wall)
   }
 

@@ -57,6 +57,7 @@ private struct Servers {
         }
         queues[rank].noteDelivery(of: news, at: now)
         records.append(queues[rank].record(of: .url))
+        queues[rank].noteRecording()
         phone.append(
           ([news.state.rawValue] + news.new.map { "\($0.index)" }).joined(separator: " "))
       }
