@@ -78,6 +78,12 @@ package final class SimulatedDisk: StableLog {
     }
   }
 
+  /// Makes the last visible commit index durable, as the log's writer does before it ends.
+  func syncCommitIndex() {
+    let shown = visible.withLock { $0.hardState.commit }
+    durable.withLock { $0.hardState.commit = shown }
+  }
+
   /// Drops everything that was not synced.
   func crash(forgettingVote: Bool = false) {
     var image = synced

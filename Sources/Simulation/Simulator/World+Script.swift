@@ -38,6 +38,7 @@ extension World {
   /// Stops a node in order and switches its machine off. A leader does not hand over.
   func shutDown(_ node: SimulatedNode) {
     guard let replica = node.running?.replica else { return }
+    node.disk.syncCommitIndex()
     kill(node)
     node.storedContact = replica.contactAtStop
     node.storedContact?.hasRebooted = true
