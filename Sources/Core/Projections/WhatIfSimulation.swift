@@ -278,6 +278,9 @@ package struct WhatIfSimulation {
   package mutating func settle() {
     guard holdsQuorum else { return }
     for _ in 0..<50 {
+      if cluster.joint != nil, cluster.datastore != nil, !verdict.acknowledgesWrites {
+        return note("the change of voters waits until a majority takes writes in the datastore")
+      }
       if cluster.joint != nil || cluster.departure != nil {
         guard decide(.settle, waits: false) == nil else { return }
         continue
