@@ -4,6 +4,7 @@
 
 import Basics
 import Membership
+import Projections
 import Raft
 
 /// A note that the log does not have yet.
@@ -60,7 +61,11 @@ extension Replica {
     guard end - lastSign >= Trouble.delay, troubleRecorder.start <= end + Trouble.delay else {
       return
     }
-    troubleRecorder.outage = lastSign...end
+    // A leader between two outages may have had no time to record anything.
+    let earlier = troubleRecorder.outage.flatMap {
+      $0.contains(lastSign - LaterEvidence.blindTime) ? $0.lowerBound : nil
+    }
+    troubleRecorder.outage = (earlier ?? lastSign)...end
     // The clock may have jumped during an election that took a moment.
     if let instant = troubleRecorder.contactInstant,
       end - lastSign - now.monotonic.elapsed(since: instant) >= Trouble.delay

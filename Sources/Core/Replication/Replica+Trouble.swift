@@ -179,7 +179,8 @@ extension Replica {
     let known = troubleRecorder.leading.flatMap { $0.term == raft.term ? $0.ledger : nil }
     var ledger = known ?? TroubleLedger(at: now.monotonic)
     let isNewTerm = known == nil && now.monotonic.elapsed(since: leaderSince) < Trouble.delay
-    let since = (isNewTerm ? troubleRecorder.unfitSince : blindSince) ?? now.wall
+    let unwatched = [isNewTerm ? troubleRecorder.unfitSince : nil, blindSince]
+    let since = unwatched.compactMap(\.self).min() ?? now.wall
     let nodes =
       unfitServers(observation).map { Trouble(of: $0, in: cluster, observation[$0], since: since) }
       + silentWorkers

@@ -119,6 +119,21 @@ struct OwnerTests {
     #expect(world.violation == nil)
   }
 
+  @Test("Nor does a moment with a leader between two outages")
+  func twoOutagesDuringReboot() {
+    let faults = [
+      LongFault(.maintenance, at: 2, during: 99..<231), LongFault(.reboot, at: 1, during: 55..<835),
+      LongFault(.cut, at: 0, during: 14..<164),
+    ]
+    let world = OwnerTrial(seed: 10_850_055, plan: FaultPlan(servers: 3, faults)).world
+    #expect(world.violation == nil)
+  }
+
+  @Test("Nor does a standstill of all servers that ends with a handover")
+  func standstillDuringReboot() {
+    #expect(OwnerTrial(seed: 10_850_546, plan: FaultPlan(seed: 10_850_546)).world.violation == nil)
+  }
+
   @Test("An old all-clear in the log does not stand for that of a newer alarm")
   func oldAllClear() {
     let faults = [
