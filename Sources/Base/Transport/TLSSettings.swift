@@ -122,7 +122,7 @@ package enum TLSSettings {
 
   /// How long a closing connection waits for the peer's close_notify. A peer that is busy with a
   /// long request does not read it, and nothing depends on it.
-  private static let shutdownTimeout = TimeAmount.milliseconds(250)
+  package static let shutdownTimeout: TimeAmount = .milliseconds(250)
 
   /// Returns the SHA-256 of a certificate's public key.
   package static func keyDigest(of certificate: NIOSSLCertificate) throws -> [UInt8] {

@@ -80,6 +80,8 @@ package struct KubernetesFiles: Sendable {
       privateKey: .privateKey(
         try NIOSSLPrivateKey(bytes: Array(issued.privateKeyPEM.utf8), format: .pem)))
     configuration.minimumTLSVersion = .tlsv12
+    // Each proxy keeps a connection, for whose end a stop would otherwise wait five seconds.
+    configuration.shutdownTimeout = TLSSettings.shutdownTimeout
     configuration.certificateVerification = .optionalVerification
     configuration.trustRoots = .certificates(chain)
     return TLSChannelConfiguration(
