@@ -42,6 +42,9 @@ struct RoleReconciler: Sendable {
   /// What the last report said about datastores, and who led then.
   var reportedDatastores: (leader: NodeID?, fit: Set<NodeID>) = (nil, [])
 
+  /// The last state and observation in which no role and no leadership had to move.
+  fileprivate var settled: (index: UInt64, observation: Observation)?
+
   /// The time between two checks.
   static let interval: Duration = .milliseconds(250)
   private(set) var nextCheck: Instant = .zero
@@ -60,6 +63,7 @@ struct RoleReconciler: Sendable {
     nextCheck = now
     lastReport = .zero
     arrivals = []
+    settled = nil
     // Contacts from an earlier term as leader are outdated, so all nodes get the full time again.
     for peer in nodes { workerContacts[peer] = now }
   }
@@ -92,8 +96,7 @@ struct RoleReconciler: Sendable {
   }
 
   /// Finds out which nodes are troubled.
-  mutating func detectTroubles(in replica: Replica) {
-    let observation = replica.leaderObservation()
+  mutating func detectTroubles(in replica: Replica, _ observation: Observation) {
     // If all disks turn slow, all nodes must have time to notice that before a vote moves.
     let onset = max(replica.suspectDelay, SlowDiskDetector.limit)
     troubles.update(
@@ -106,12 +109,11 @@ struct RoleReconciler: Sendable {
     let own = replica.options.node
     if replica.cluster.node(own)?.isSuspected == true { return .recover(own) }
     let now = replica.now.monotonic
-    let controlPlane = Set(replica.cluster.controlPlane.map(\.id))
-    expectedSince = expectedSince.filter { controlPlane.contains($0.key) }
-    contactSince = contactSince.filter { controlPlane.contains($0.key) }
-    let peers = replica.cluster.controlPlane.filter {
-      $0.id != own && $0.datastoreRole != nil
-    }
+    let servers = replica.cluster.controlPlane
+    let ids = servers.map(\.id)
+    expectedSince = expectedSince.filter { ids.contains($0.key) }
+    contactSince = contactSince.filter { ids.contains($0.key) }
+    let peers = servers.filter { $0.id != own && $0.datastoreRole != nil }
     for node in peers where expectedSince[node.id] == nil {
       expectedSince[node.id] = node.roleIndex > lastIndexAtElection ? now : leadingSince
     }
@@ -152,7 +154,11 @@ extension Replica {
       return
     }
     roleReconciler.didCheck(at: now.monotonic)
-    roleReconciler.detectTroubles(in: self)
+    var observation = leaderObservation()
+    roleReconciler.detectTroubles(in: self, observation)
+    observation.troubled = roleReconciler.troubles.troubled
+    // The policy needs no clock, and without it two checks can have the same observation.
+    observation.clock = nil
     handOverIfUnfit()
     // A unanimous election can make a node without a vote the leader, because it has the newest
     // log.
@@ -164,7 +170,6 @@ extension Replica {
       !changeInFlight, raft.transferTarget == nil,
       !requests.queue.contains(where: { $0.origin == .roleReconciler })
     else { return }
-    let observation = leaderObservation()
     // Health comes first, since a change of voters may wait for the very node that has died.
     if let command = roleReconciler.nextHealthChange(in: self) {
       ask(command)
@@ -172,14 +177,25 @@ extension Replica {
       finishChange(state, observation)
     } else if let member = state.memberWithExpiredMaintenance(at: now.wall) {
       ask(.exitMaintenance(member.id.description))
-    } else if let roles = RolePolicy.next(state, leader: options.node, observation: observation) {
+    } else if roleReconciler.settled.map({ $0 == (state.lastIndex, observation) }) != true {
+      followPolicy(state, observation)
+    }
+  }
+
+  /// Moves a role or the leadership if the policy says so.
+  private mutating func followPolicy(_ state: Cluster, _ observation: Observation) {
+    if let roles = RolePolicy.next(state, leader: options.node, observation: observation) {
       guard newVotersHaveWritten(roles), !awaitsBetterStandby(than: roles, state, observation)
       else { return }
-      ask(.assignRoles(roles))
-    } else if let successor = successor(),
+      return ask(.assignRoles(roles))
+    }
+    let better = state.voters.filter {
       RolePolicy.shouldTransferLeadership(
-        state, leader: options.node, to: successor, observation: observation)
-    {
+        state, leader: options.node, to: $0, observation: observation)
+    }
+    if better.isEmpty {
+      roleReconciler.settled = (state.lastIndex, observation)
+    } else if successor().map(better.contains) == true {
       retryHandOver()
     }
   }

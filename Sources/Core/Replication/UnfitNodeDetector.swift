@@ -13,7 +13,8 @@ struct UnfitNodeDetector: Sendable {
   ///   - onset: How long a node is unfit before it is troubled.
   ///   - recovery: How long it is fit before that ends.
   mutating func update(
-    _ fitness: [NodeID: Fitness], takesWrites: Bool, at now: Instant, onset: Duration,
+    _ fitness: [NodeID: Fitness], takesWrites: @autoclosure () -> Bool, at now: Instant,
+    onset: Duration,
     recovery: Duration
   ) {
     troubled.formIntersection(fitness.keys)
@@ -21,7 +22,7 @@ struct UnfitNodeDetector: Sendable {
     for (node, fitness) in fitness {
       let isTroubled = troubled.contains(node)
       // Silence leads to a suspicion instead.
-      let isUnfit = takesWrites && fitness != .fit && fitness < .silent
+      let isUnfit = fitness != .fit && fitness < .silent && takesWrites()
       guard isTroubled ? fitness == .fit : isUnfit else { continue }
       let since = before[node] ?? now
       if now - since < (isTroubled ? recovery : onset) {
