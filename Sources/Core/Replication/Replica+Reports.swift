@@ -130,7 +130,10 @@ extension Replica {
           } else {
             roleReconciler.stalledPeers.insert(node)
           }
-          datastores.peers[node] = .init(reportedAs: observed.unhealthyReason)
+          let condition = DatastoreProgress.Condition(reportedAs: observed.unhealthyReason)
+          if datastores.peers.updateValue(condition, forKey: node) != condition {
+            roleReconciler.isCheckDue = true
+          }
           continue
         }
         let at = now.monotonic - .milliseconds(observed.silence)

@@ -266,6 +266,11 @@ final class LinkTable {
       inbound[peer]?.end(.replaced)
       inbound[peer] = handler
       shared.onEvent(.opened(peer: peer, direction: .inbound))
+      // The peer is there, so a dial need not wait for the end of its pause.
+      if let dialled = peers[peer], case .waiting(let timer) = dialled.state {
+        timer.cancel()
+        dial(dialled)
+      }
     }
   }
 

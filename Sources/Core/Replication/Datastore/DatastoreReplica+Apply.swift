@@ -1,5 +1,6 @@
 // Applies committed entries, and answers those who wait for them.
 
+import Basics
 import Datastore
 import Raft
 
@@ -48,7 +49,14 @@ extension DatastoreReplica {
   }
 
   private mutating func apply(_ change: ConfigurationChange) throws {
+    let known = position.configuration.members
     position.configuration = try raft.apply(change)
+    // The next step of a change of roles need not wait.
+    if nextRolesCheck != .distantFuture { nextRolesCheck = now }
+    // A new member can only take a copy of the records that names it.
+    if isLeader, !position.configuration.members.allSatisfy(known.contains) {
+      effects.needsFlush = true
+    }
     for case .remove(let member) in change.steps {
       peers.promises[member] = nil
       forget(member)
