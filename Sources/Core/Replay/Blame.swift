@@ -173,7 +173,8 @@ private struct OriginSearch {
     // Events that ended a suspicion or a loss by ending the node's role.
     var ends: [Question: UInt64] = [:]
     let types = Set(pending.map(\.aspect)).reduce(into: Set()) { $0.formUnion($1.types) }
-    try history.readBackwards(from: index, types: types) { events in
+    let firstJoin = pending.compactMap { state.node($0.node)?.joinIndex }.min() ?? 1
+    try history.readBackwards(from: index, downTo: firstJoin, types: types) { events in
       for recorded in events.reversed() {
         for aspect in NodeAspect.allCases where aspect.types.contains(recorded.envelope.event.type)
         {

@@ -138,6 +138,22 @@ package struct EventHistory: Sendable {
     }
   }
 
+  /// Returns the oldest event of a range that passes a sieve, and for which `isMatch` is true.
+  func oldest(
+    from: UInt64, through last: UInt64, passing sieve: EventSieve,
+    where isMatch: (RecordedEvent) -> Bool
+  ) throws -> RecordedEvent? {
+    var start = from
+    var size: UInt64 = 64
+    while start <= last {
+      let end = min(last, start + size - 1)
+      if let found = try block(start...end, sieve).first(where: isMatch) { return found }
+      start = end + 1
+      size = min(size * 2, 16_384)
+    }
+    return nil
+  }
+
   /// Reads a block of events. The parts of a large one are read in parallel.
   private func block(_ range: ClosedRange<UInt64>, _ sieve: EventSieve) throws -> [RecordedEvent] {
     let parts = range.count < 8192 ? 1 : 4

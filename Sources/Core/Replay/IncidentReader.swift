@@ -121,14 +121,10 @@ extension EventHistory {
   fileprivate func lastIndex(
     after start: UInt64, through last: UInt64, notDisturbing watch: IncidentWatch
   ) throws -> UInt64 {
-    var found = last
     let next = try lastStoredIndex(after: start, through: last, where: watch.isUndisturbed) + 1
-    try forEachEvent(from: next, through: last, passing: EventSieve(types: IncidentWatch.types)) {
-      guard watch.isDisturbed(by: $0) else { return true }
-      found = $0.index - 1
-      return false
-    }
-    return found
+    let sieve = EventSieve(types: IncidentWatch.types)
+    let found = try oldest(from: next, through: last, passing: sieve, where: watch.isDisturbed)
+    return found.map { $0.index - 1 } ?? last
   }
 
   /// Returns the index of the last stored state that meets a condition, or else `start`. The

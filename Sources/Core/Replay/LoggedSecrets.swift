@@ -19,8 +19,10 @@ struct LoggedSecrets: Sendable {
   /// Reads the events up to `last`, since later ones may be damaged. One that cannot be decoded is
   /// of a later release, and is passed over.
   init(in history: EventHistory, through last: UInt64, at now: Timestamp) throws {
+    let sieve = EventSieve(types: [.settingsRecorded, .rolloutBegun, .tokenIssued])
     try history.source.forEach(from: history.first, through: last) { entry in
-      guard let event = try? EventHistory.event(entry).envelope.event else { return true }
+      guard sieve.mayPass(entry), let event = try? EventHistory.event(entry).envelope.event
+      else { return true }
       values.formUnion(event.settings.filter(\.mayBeSecret).compactMap(\.value))
       if case .tokenIssued(let token) = event, token.expires.map({ $0 > now }) ?? true {
         invitations.insert(token.id)
