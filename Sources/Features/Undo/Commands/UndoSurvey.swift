@@ -103,7 +103,7 @@ extension UndoTarget {
     guard !home.isEmpty else { return try archive.objects(at: position, where: concerns) }
     let near = try [home, ""].flatMap { namespace in
       try archive.objects(at: position, with: [.namespace(namespace)]) {
-        $0.parts.namespace == namespace && concerns($0)
+        $0.isIn(namespace) && concerns($0)
       }
     }
     let far = try archive.objects(at: position, with: [.resource("services")]) {

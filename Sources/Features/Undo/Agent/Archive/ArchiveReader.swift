@@ -94,7 +94,7 @@ package struct ArchiveReader: Sendable {
       $0.end > start && $0.start < position
     } _: { row in
       let key = row.change.key
-      if row.position <= position, last[key] == nil, isWanted(key) { last[key] = row }
+      if row.position <= position, isWanted(key), last[key] == nil { last[key] = row }
       return true
     }
     for block in try blocks(of: base) where try block.mayHave(words) {

@@ -65,6 +65,15 @@ package struct ObjectKey: Hashable, Comparable, Sendable, CustomStringConvertibl
       resource: Self.renamed[resource] ?? resource, namespace: words.first ?? "", name: name)
   }
 
+  /// Returns whether that is its namespace. Most other keys are ruled out without their parts.
+  package func isIn(_ namespace: String) -> Bool {
+    let words = text.utf8.lazy.split(separator: UInt8(ascii: "/"))
+    guard namespace.isEmpty || words.contains(where: { $0.elementsEqual(namespace.utf8) }) else {
+      return false
+    }
+    return parts.namespace == namespace
+  }
+
   package var bytes: [UInt8] { Array(text.utf8) }
   package var isSecret: Bool { text.hasPrefix("/registry/secrets/") }
   package var isEvent: Bool { text.hasPrefix("/registry/events/") }
