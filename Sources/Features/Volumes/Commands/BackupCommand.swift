@@ -103,7 +103,8 @@ struct BackupCommand: AsyncParsableCommand {
     Terminal.note(
       "backed up cluster \(notice.cluster) to \(escapedForDisplay(notice.destination)): "
         + "\(counted(Int(notice.index), "event")), "
-        + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration")
+        + "\(counted(objects?.content.records ?? 0, "object")), keys and configuration, "
+        + "but no data of volumes")
     for (setting, path) in agent.directory.filesOutsideBackups {
       Terminal.note(
         escapedForDisplay(
