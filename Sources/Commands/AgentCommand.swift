@@ -26,3 +26,7 @@ struct AgentCommand: AsyncParsableCommand, TakesAgentOptions {
 
   func run() async throws { try await Daemon.run(file.options(agent, flags: flags.given)) }
 }
+
+extension AgentCommand: WaitsSilently {
+  var waitsSilently: Bool { true }
+}

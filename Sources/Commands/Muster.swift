@@ -124,6 +124,7 @@ struct Muster: AsyncParsableCommand {
   }
 
   private static func run(_ command: any ParsableCommand) async throws {
+    if (command as? any WaitsSilently)?.waitsSilently != true { Terminal.breakLongSilence() }
     do {
       if var command = command as? any AsyncParsableCommand { return try await command.run() }
       var command = command

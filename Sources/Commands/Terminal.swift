@@ -74,19 +74,6 @@ enum Terminal {
   /// Writes a line of progress or an error to standard error.
   static func note(_ text: String) { write(text + "\n", to: STDERR_FILENO) }
 
-  /// Runs a step that prints nothing. On a terminal, says what the command waits for if the step
-  /// takes long.
-  static func waiting<Result>(for subject: String, _ step: () async throws -> Result) async rethrows
-    -> Result
-  {
-    let notice = Task {
-      try await Task.sleep(for: .milliseconds(1500))
-      if isatty(STDERR_FILENO) == 1 { note("waiting for \(subject)") }
-    }
-    defer { notice.cancel() }
-    return try await step()
-  }
-
   /// Prints the agent's warning, if any, as the last line of a command.
   static func warn() {
     guard let warning = LocalClient.warning else { return }
@@ -164,6 +151,7 @@ enum Terminal {
   }
 
   private static func write(_ text: String, to descriptor: Int32) {
+    noteOutput()
     // Keeps the escape sequences of colours, but no direction marks, which only names and reasons
     // contain.
     var rest = Array(escapedForDisplay(text, keeping: "\n\r\t\u{1b}").utf8)[...]

@@ -88,3 +88,7 @@ struct APIServerProxy: AsyncParsableCommand, TakesAgentOptions {
     try await proxy.run()
   }
 }
+
+extension APIServerProxy: WaitsSilently {
+  var waitsSilently: Bool { true }
+}

@@ -243,3 +243,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
     return line.isEmpty ? nil : String(decoding: line, as: UTF8.self)
   }
 }
+
+extension Join: WaitsSilently {
+  var waitsSilently: Bool { connection == ["-"] }
+}

@@ -168,3 +168,7 @@ struct Events: AsyncParsableCommand {
     Terminal.out(try EventGraph(history, lines, style: Terminal.screen).text)
   }
 }
+
+extension Events: WaitsSilently {
+  var waitsSilently: Bool { follow }
+}

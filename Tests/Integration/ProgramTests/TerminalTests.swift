@@ -42,6 +42,23 @@ extension Program {
       }
     }
 
+    @Test("A command that has nothing to print yet says so, but not into a pipe")
+    func silence() async throws {
+      try await withSandbox { sandbox in
+        let node = try await sandbox.startNode("n1")
+        let agent = try #require(node.agent).id
+        kill(agent, SIGSTOP)
+        defer { kill(agent, SIGCONT) }
+        let piped = try node.startCommand("token", "list")
+        let terminal = try PseudoTerminal()
+        let shown = try terminal.startCommand(node, "2>%", ["token", "list"])
+        try await eventually("it says so") { terminal.text.contains("still working") }
+        kill(agent, SIGCONT)
+        _ = try await shown.result()
+        #expect(try await !piped.result().err.contains("still working"))
+      }
+    }
+
     @Test("TAB in bash completes nodes, settings, open invitations, files and kubectl's words")
     func completion() async throws {
       try await withSandbox { sandbox in

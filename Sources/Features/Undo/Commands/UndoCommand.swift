@@ -46,9 +46,19 @@ struct UndoCommand: AsyncParsableCommand {
   func run() async throws { try await undo(skipsLast: false) }
 
   private func undo(skipsLast: Bool) async throws {
+    let (target, plan, admission, isEdit) = try await Terminal.waiting(for: "the plan") {
+      try await survey(skipsLast: skipsLast)
+    }
+    guard isEdit else { return try await bringBack(target, plan, admission) }
+    try await revert(target, claims: plan, admission, maySkip: at == nil && !skipsLast)
+  }
+
+  private func survey(skipsLast: Bool) async throws -> (
+    UndoTarget, UndoPlan, UndoAdmission?, isEdit: Bool
+  ) {
     let (typed, name) = try ObjectName.single(words)
     let directory = agent.directory
-    let (target, plan, admission, isEdit) = try await NodeArchive.read(directory) { archive in
+    return try await NodeArchive.read(directory) { archive in
       guard archive.wholeUntil != nil else {
         throw Failure("nothing was changed: an undo needs the newest changes", .timedOut)
       }
@@ -70,8 +80,6 @@ struct UndoCommand: AsyncParsableCommand {
       let admission = force ? nil : try await UndoAdmission(of: plan, target, reader, in: directory)
       return (target, plan, admission, isEdit)
     }
-    guard isEdit else { return try await bringBack(target, plan, admission) }
-    try await revert(target, claims: plan, admission, maySkip: at == nil && !skipsLast)
   }
 
   /// Shows a plan, and returns whether to carry it out.
@@ -133,7 +141,7 @@ struct UndoCommand: AsyncParsableCommand {
   }
 
   private func carryOut(_ undo: Undo, _ admission: UndoAdmission?) async throws {
-    try await admission?.chargeQuotas()
+    try await Terminal.waiting(for: "the quotas") { try await admission?.chargeQuotas() }
     try await ProgressStream.follow(
       API.undo(UndoRequest(undo, reason: reason)), of: agent.client, timeout: .seconds(600),
       lost: "the agent here ended. An undo that has begun goes on; see: muster events --type undo",
