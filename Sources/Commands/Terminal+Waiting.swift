@@ -13,7 +13,7 @@ protocol WaitsSilently: Sendable {
 extension Terminal {
   private static let hasWritten = Atomic(false)
 
-  /// Notes that the command has printed something.
+  /// Notes that the command has printed something, or leaves the terminal to another program.
   static func noteOutput() { hasWritten.store(true, ordering: .relaxed) }
 
   /// Says that the command is at work if it has printed nothing after nearly two seconds.

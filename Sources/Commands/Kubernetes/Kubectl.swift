@@ -102,7 +102,10 @@ struct Kubectl: AsyncParsableCommand {
     let code = try await PastServer.with(
       objects.filter(decoder.canRead), at: position.revision, programs: decoder.programs,
       decoder.settings
-    ) { [words = program.words] in try $0.kubectl(words) }
+    ) { [words = program.words] in
+      Terminal.noteOutput()
+      return try $0.kubectl(words)
+    }
     if code != 0 { throw ExitCode(code) }
   }
 

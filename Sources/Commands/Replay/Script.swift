@@ -18,6 +18,7 @@ enum Script {
     let input = open(file.path, O_RDONLY | O_CLOEXEC)
     defer { close(input) }
     let environment = ChildProcess.environment(setting: ["MUSTER_INDEX": "\(index)"])
+    Terminal.noteOutput()
     guard
       let child = ChildProcess.start(
         path, [path], environment: environment, input: input, output: STDERR_FILENO)

@@ -279,7 +279,9 @@ package struct WhatIfSimulation {
     guard holdsQuorum else { return }
     for _ in 0..<50 {
       if cluster.joint != nil, cluster.datastore != nil, !verdict.acknowledgesWrites {
-        return note("the change of voters waits until a majority takes writes in the datastore")
+        let wait = "the change of voters may wait until a majority takes writes in the datastore"
+        if case .note(wait)? = steps.last { return }
+        return note(wait)
       }
       if cluster.joint != nil || cluster.departure != nil {
         guard decide(.settle, waits: false) == nil else { return }

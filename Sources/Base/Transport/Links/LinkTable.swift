@@ -18,6 +18,8 @@ final class DialledPeer {
   /// Dials since the last link that lasted.
   var attempts = 0
   var openedAt: NIODeadline?
+  /// From when a pause between two dials may be skipped again.
+  var nextSkip = NIODeadline.distantPast
 
   init(_ target: PeerTarget) { self.target = target }
 }
@@ -266,12 +268,17 @@ final class LinkTable {
       inbound[peer]?.end(.replaced)
       inbound[peer] = handler
       shared.onEvent(.opened(peer: peer, direction: .inbound))
-      // The peer is there, so a dial need not wait for the end of its pause.
-      if let dialled = peers[peer], case .waiting(let timer) = dialled.state {
-        timer.cancel()
-        dial(dialled)
-      }
+      if let dialled = peers[peer] { skipPause(of: dialled) }
     }
+  }
+
+  /// Dials a peer that has just shown that it is there. Two peers whose links end at once must
+  /// not keep each other dialling, so this is done rarely.
+  private func skipPause(of peer: DialledPeer) {
+    guard case .waiting(let timer) = peer.state, loop.now >= peer.nextSkip else { return }
+    peer.nextSkip = loop.now + TimeAmount(shared.limits.backoffLimit)
+    timer.cancel()
+    dial(peer)
   }
 
   /// Records the end of a connection; `peer` is set if the link was open. Returns the frames still

@@ -127,7 +127,7 @@ package struct MessageQueue: Sendable {
   package mutating func noteRecording() { owesRecord = false }
 
   private mutating func adopt(_ record: DeliveryRecord, at now: Instant) {
-    // A server that catches up reads records that are older than its own last alarm.
+    // The record may be older than this server's last alarm. In doubt, a second all-clear comes.
     let keepsAlarm = owesRecord && isAlarmed
     // A leader of release 0.7.0 records only the incidents that it has announced itself.
     if record.open.isEmpty, !keepsAlarm {
