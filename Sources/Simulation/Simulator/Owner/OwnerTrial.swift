@@ -46,6 +46,8 @@ package final class OwnerTrial {
   private var endpoint: Int?
   /// The last second in which a server with a bad disk stood still or was off.
   private var lastHiddenDisk: UInt64?
+  /// The times after such a server's return, in which its disk may not have shown its fault yet.
+  private var wakings: [ClosedRange<UInt64>] = []
   private var lastKind: OutsideObserver.Message.Kind?
 
   /// Plays the whole trial.
@@ -239,6 +241,7 @@ package final class OwnerTrial {
     let hasJustWoken =
       !hidesDisk && !world.nodes.contains(where: isPaused)
       && lastHiddenDisk.map { time < $0 + Self.diskShowingTime } == true
+    if hasJustWoken { wakings.append(world.now - OutsideObserver.writeInterval...world.now) }
     let complaint = observer.complaint(
       at: world.now, senderSince: senderSince.compactMap(\.self).min(),
       healthy: { hasJustWoken ? nil : running.first { $0.health?.isGood == true }?.node.name })
@@ -254,6 +257,7 @@ package final class OwnerTrial {
     let times = moments.map { NodeClock.wall(at: $0.time + 500 * millisecond) }
     world.replayPast(at: times, readsNotes: bug != .trustsSilence) { _, past in
       guard let (moment, period) = moments.popFirst() else { return }
+      if wakings.contains(where: { $0.contains(moment) }) { return }
       let server = world.nodes.first { $0.name == period.harm.server }
       let isFit = server.map { past.observation[$0.id] == .fit } ?? true
       guard past.doubt == nil, past.verdict.takesWrites, isFit else { return }
