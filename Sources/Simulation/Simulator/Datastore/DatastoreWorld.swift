@@ -330,7 +330,8 @@ final class DatastoreWorld {
     guard deadline < nodes[place].nextTimer else { return }
     nodes[place].nextTimer = deadline
     after(max(now, deadline) - now, on: place) { [unowned self] in
-      nodes[place].nextTimer = .max
+      // Otherwise each timer that an earlier one has replaced would begin a chain of its own.
+      if nodes[place].nextTimer == deadline { nodes[place].nextTimer = .max }
       run(place)
     }
   }
