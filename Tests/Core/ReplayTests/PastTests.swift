@@ -66,6 +66,19 @@ struct PastTests {
     #expect(page.contains("[\(begin.milliseconds + 1),0,false]]"))
   }
 
+  @Test("Before a recovery, the last event does not vouch for the moments just before it")
+  func recovery() throws {
+    var (story, last) = try calm()
+    story.now = last
+    let trouble = Trouble(.init("backup", of: "cluster"), cause: "the target is full", since: last)
+    try story.request(.recordTrouble(.began(trouble)))
+    story.now = last + .seconds(300)
+    let recovered = story.cluster.recovery(by: NodeID(1), with: [NodeID(1)], incarnation: 2)
+    story.append(.clusterRecovered(recovered), term: story.cluster.term + 1)
+    #expect(try answer(story, at: last - .seconds(30)) == "yes")
+    #expect(try answer(story, at: last - .seconds(5)) == "unknown")
+  }
+
   @Test("A handover in a quiet cluster is no gap")
   func handover() throws {
     var (story, time) = try calm()
