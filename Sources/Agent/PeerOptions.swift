@@ -35,12 +35,12 @@ extension RunningNode {
     if name == settings.name { return "this node itself is \(name)" }
     switch nodes[name] {
     case .controlPlane: return nil
-    case .worker: return "\(name) is a worker, and only control-plane nodes are dialled"
+    case .worker: return "\(name) is a worker, and only servers are dialled"
     case nil:
       let names = nodes.filter { $0.value == .controlPlane }.keys.sorted()
       return "this node knows no \(quoted(name)); "
         + (names.isEmpty
-          ? "it knows no other control-plane node" : "it knows \(joinedList(names, "and"))")
+          ? "it knows no other server" : "it knows \(joinedList(names, "and"))")
     }
   }
 }

@@ -5,7 +5,7 @@ struct CompletionCommand: ParsableCommand {
     commandName: "completion", abstract: "Print the script with which a shell completes commands.",
     discussion: """
       The package installs these scripts. They complete commands, options, settings and files, and \
-      ask kubectl and Helm for their own words. Nodes and invitations come from the agent, so they \
+      ask kubectl and Helm for their own words. Nodes and join tokens come from the agent, so they \
       need a shell of root or of the data directory's owner.
 
       Examples:

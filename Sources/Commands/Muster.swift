@@ -18,7 +18,7 @@ struct Muster: AsyncParsableCommand {
       "Turn a few machines into a Kubernetes that survives the loss of one.",
     discussion: """
       On the first machine: muster init. There, muster add-node prints what to type on another \
-      one: muster join. Three control-plane nodes make it highly available.
+      one: muster join. Three servers make it highly available.
       """,
     version: Version.program,
     // The parser appends "SUBCOMMANDS" to the name of each group.
@@ -91,7 +91,7 @@ struct Muster: AsyncParsableCommand {
       kubectl       Run kubectl; muster config prints a kubeconfig.
       enable        Turn on add-ons, like the ingress.
       set           Change settings of the whole cluster.
-      upgrade       Take every node to another release of Kubernetes.
+      upgrade       Take every node to another Kubernetes, or another muster.
       backup        Save the cluster and its volumes; muster restore reads that.
       undo          Bring back what was deleted or changed.
       incidents     Show what went wrong, and why.

@@ -21,7 +21,7 @@ enum Suggestions {
     (["list", "ls"], "muster nodes lists the nodes; for pods: muster kubectl get pods -A"),
     (["log", "logs"], "muster events shows what happened; for a pod: muster kubectl logs POD"),
     (["remove", "rm"], "to remove a node, see: muster help remove-node"),
-    (["token delete"], "to end an invitation, see: muster help token revoke"),
+    (["token delete"], "to end a join token, see: muster help token revoke"),
     (["uninstall"], "see \"Uninstall muster\" in /usr/share/doc/muster/manual/Upgrades.md"),
     (["killall"], "to end all pods of this node, see: muster help stop"),
     (["drain"], "to move the pods off a node, see: muster help maintenance enter"),

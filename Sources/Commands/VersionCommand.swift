@@ -13,7 +13,7 @@ struct VersionCommand: ParsableCommand {
   @Option(name: formatNames(), help: "How to print it.")
   var format = TextOrJSON.pretty
 
-  @Flag(help: "Print the versions of the programs and images that muster fetches.") var pins = false
+  @Flag(help: "Print the versions of the binaries and images that muster fetches.") var pins = false
 
   func run() throws {
     if pins {

@@ -52,7 +52,7 @@ class AdviceTests(unittest.TestCase):
             "next: muster doctor on n2 says what its Kubernetes lacks",
             "n1 is not Ready: muster found the machine down",
             "fix: muster set load-balancer-pool=FIRST-LAST",
-            "next: muster role n2 control-plane: three control-plane nodes make it highly available",
+            "next: muster role n2 control-plane: three servers make it highly available",
         ]:
             self.assertEqual(advice_in(text, "n1"), [])
 

@@ -41,7 +41,7 @@ package struct MicroK8sAdmission: NodeOperation {
     guard request.isWorker else {
       throw MicroK8sRefusal(
         501,
-        "not possible to join: a control-plane node of this cluster runs muster; join this "
+        "not possible to join: a server of this cluster runs muster; join this "
           + "node as a worker with --worker, or install muster on it and use muster join")
     }
     let other = await node.cluster().controlPlane.first(where: \.record.hasKubernetes)?.name

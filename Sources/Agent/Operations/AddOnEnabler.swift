@@ -154,7 +154,7 @@ struct AddOnEnabler: NodeOperation {
       }
     }
     if let failure { throw failure }
-    return members.isEmpty ? nil : "programs on \(shortList(members.map(\.name))) have"
+    return members.isEmpty ? nil : "binaries on \(shortList(members.map(\.name))) have"
   }
 
   // MARK: Afterwards

@@ -45,7 +45,7 @@ package struct CARotator: NodeOperation {
     if request.finish, let rotation = cluster.rotation {
       if rotation.stage == .signing {
         report(
-          .init(progress: "each control-plane node moves the previous CA and its key to archive/"))
+          .init(progress: "each server moves the previous CA and its key to archive/"))
         try await roll(cluster, nil, report)
         try await record(rotation.at(.finished))
       }

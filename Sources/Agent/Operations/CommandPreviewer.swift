@@ -148,7 +148,7 @@ package struct CommandPreviewer: NodeOperation {
     var lines = [WhatIf.warning(of: shortList(claims), on: member.name)]
     if let stake { lines.append(stake) }
     if offersMove, let command = await queries.commandToMove(claims, off: member, in: cluster) {
-      lines.append("to keep all of it, first run on a control-plane node: \(command)")
+      lines.append("to keep all of it, first run on a server: \(command)")
     }
     return (lines.joined(separator: "\n  "), true)
   }
@@ -165,7 +165,7 @@ package struct CommandPreviewer: NodeOperation {
     } catch {
       preview.text += "  \(target) may have the only copy of some volumes: \(error)\n"
     }
-    preview.text += "  to see the claims, run on a control-plane node: muster volume list\n"
+    preview.text += "  to see the PVCs, run on a server: muster volume list\n"
     preview.losses?.others.append("the volumes on \(target)")
     preview.costsAvailability = true
     return preview
@@ -178,7 +178,7 @@ package struct CommandPreviewer: NodeOperation {
     guard !view.observedHealth.lacksRoles else {
       throw APIError.timedOut(
         "\(settings.name) cannot tell what would happen, because it lacks the newest change of "
-          + "roles. Run the command on another control-plane node")
+          + "roles. Run the command on another server")
     }
     return (view.state, view.observedHealth.observation)
   }

@@ -119,7 +119,7 @@ package struct ComponentCluster: NodeOperation, ComponentHost {
     throw APIError(
       settings.isArbiter
         ? "\(settings.name) is an arbiter and runs no Kubernetes; run the command on another node"
-        : "muster runs no Kubernetes on \(settings.name). To run your own programs, write "
+        : "muster runs no Kubernetes on \(settings.name). To run your own binaries, write "
           + "`kubernetes: DIRECTORY` into \(directory.configFile), and restart the agent. To let "
           + "muster fetch them: muster init\(directory.option)", code: .noKubernetes, .refused)
   }

@@ -21,7 +21,7 @@ package struct MemberQueries: NodeOperation {
     let found = await node.driver.withReplica { $0.cluster.activeNode(key: key) }
     guard let found, found.isControlPlane else {
       throw APIError(
-        "this node's log does not have that node as a control-plane node", code: .worker,
+        "this node's log does not have that node as a server", code: .worker,
         .timedOut)
     }
     var answer = try agent.acting.joinAnswer(for: found.record, index: found.roleIndex)

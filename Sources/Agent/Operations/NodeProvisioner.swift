@@ -81,7 +81,7 @@ struct NodeProvisioner: NodeOperation {
       let names = set.names(for: role)
       // A worker that has left its cluster may be fetching the programs of a server.
       if try !store.missing(of: set, among: names).isEmpty, try store.isFetching {
-        report(ProgressLine(progress: "wait for another download of programs"))
+        report(ProgressLine(progress: "wait for another download of binaries"))
         try await store.waitForOtherFetch { if supply.mustStop() { throw CancellationError() } }
       }
       return try await supply.fetch(names, of: set, from: servers, token: connection.token) {

@@ -65,7 +65,7 @@ package struct NoticeFollower: NodeOperation {
     let list = await lastList(node, notice)
     guard !list.servers.isEmpty else {
       return logger.error(
-        "this node was demoted, but knows no control-plane node to follow as a worker")
+        "this node was demoted, but knows no server to follow as a worker")
     }
     do { try await agent.apply(.demotion(list, since: notice.workerSince)) } catch { return }
     logger.notice("\(settings.name) serves as a worker")
@@ -104,10 +104,10 @@ package struct NoticeFollower: NodeOperation {
       return logger.warning("this node was promoted, but cannot change its role yet: \(error)")
     }
     guard answer.cluster == file.cluster, answer.index > file.roleIndex ?? 0 else { return }
-    logger.notice("this node becomes a control-plane node", metadata: ["index": "\(answer.index)"])
+    logger.notice("this node becomes a server", metadata: ["index": "\(answer.index)"])
     do {
       try await agent.apply(.promotion(answer))
-      logger.notice("\(settings.name) serves as a control-plane node")
+      logger.notice("\(settings.name) serves as a server")
     } catch  where agent.outcome == nil {
       logger.warning("this node was promoted, but stays a worker for now: \(error)")
     } catch {}

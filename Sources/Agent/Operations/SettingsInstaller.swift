@@ -79,7 +79,7 @@ package struct SettingsInstaller: NodeOperation {
       }
       guard files.read(digest) != nil else {
         throw Failure(
-          "no control-plane node that answers has \(files.path(digest)), which a setting names. "
+          "no server that answers has \(files.path(digest)), which a setting names. "
             + "Start the other nodes, or copy it from a backup")
       }
     }

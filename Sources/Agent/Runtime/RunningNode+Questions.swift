@@ -21,7 +21,7 @@ extension RunningNode {
     case .worker:
       throw APIError(
         "cannot \(verb) here: \(settings.name) is a worker of its cluster; run the command on a "
-          + "control-plane node", code: .worker, .refused)
+          + "server", code: .worker, .refused)
     case .departed(let departure): throw APIError.departed(departure)
     case .starting:
       throw APIError("cannot \(verb) yet: the agent is starting", code: .starting, .timedOut)

@@ -199,7 +199,7 @@ struct AgentMetrics: Sendable {
     let peers = rows.filter { isLeader && !$0.isHere && $0.role == .controlPlane }
     page.add(
       "muster_replication_lag_entries", .gauge,
-      "Events that another control-plane node lacks. Only the leader tells this.",
+      "Events that another server lacks. Only the leader tells this.",
       peers.compactMap { row in row.lag.map { (["peer": row.name], $0) } })
     let offsets: [(MetricsPage.Labels, Double)] =
       clockOffset.map { [(MetricsPage.Labels(), Double($0.wholeMilliseconds) / 1000)] } ?? []
@@ -260,10 +260,10 @@ struct AgentMetrics: Sendable {
     }
     let links = node.links.counters
     page.add(
-      "muster_link_frames_sent_total", .counter, "Messages sent to control-plane nodes.",
+      "muster_link_frames_sent_total", .counter, "Messages sent to servers.",
       links.framesSent)
     page.add(
-      "muster_link_frames_received_total", .counter, "Messages received from control-plane nodes.",
+      "muster_link_frames_received_total", .counter, "Messages received from servers.",
       links.framesReceived)
     page.add(
       "muster_link_frames_dropped_total", .counter,
@@ -282,7 +282,7 @@ struct AgentMetrics: Sendable {
       "muster_datastore_available", .gauge, "Whether the cluster's datastore takes writes.",
       condition.available ? 1 : 0)
     page.add(
-      "muster_datastore_problems", .gauge, "Problems of the datastore, on any control-plane node.",
+      "muster_datastore_problems", .gauge, "Problems of the datastore, on any server.",
       DatastoreCondition.Kind.allCases.map { kind -> (MetricsPage.Labels, Int) in
         (["kind": kind.rawValue], condition.problems.count { $0.isOne(of: kind) })
       })
@@ -339,7 +339,7 @@ struct AgentMetrics: Sendable {
     let directory = node.appliedState.directory
     page.add(
       "muster_datastore_lag_entries", .gauge,
-      "Requests that another control-plane node lacks. Only the datastore's leader tells this.",
+      "Requests that another server lacks. Only the datastore's leader tells this.",
       members.filter { $0.key != report.leader }.map {
         (["peer": directory.name(of: NodeID($0.key))], $0.value.lag)
       })

@@ -96,7 +96,7 @@ struct WorkerCAKeeper: Keeper {
     } else {
       let theirs = try await fetch()
       guard let new = KubernetesCA.certificates(inPEM: theirs)[notice.certificate] else {
-        throw Failure("the control-plane node that answers lacks the new certificate", .timedOut)
+        throw Failure("the server that answers lacks the new certificate", .timedOut)
       }
       text = notice.retired == nil ? theirs : new
     }

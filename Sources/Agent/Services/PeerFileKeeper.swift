@@ -9,7 +9,7 @@ import Projections
 /// damaged before they joined would take itself for the only one.
 struct PeerFileKeeper: Keeper {
   let condition: ConditionID = "peer-file"
-  let duty = "note the other control-plane nodes"
+  let duty = "note the other servers"
   let spacing = Duration.seconds(1)
   let ownID: NodeID
   let log: any ClusterLog

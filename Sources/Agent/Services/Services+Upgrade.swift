@@ -10,7 +10,7 @@ extension Services {
   func upgradeKeepers(of node: ControlPlane) -> [any Keeper] {
     let store = ProgramStore(agent.directory)
     @Sendable func programs() throws -> ProgramSet {
-      guard let set = try store.current else { throw Failure("this node has no programs yet") }
+      guard let set = try store.current else { throw Failure("this node has no binaries yet") }
       return set
     }
     @Sendable func begin(_ plan: RolloutPlan) async throws {

@@ -8,7 +8,7 @@ struct DatastoreCommand: AsyncParsableCommand {
     commandName: "datastore",
     abstract: "Look at the Kubernetes datastore, back it up, and move another one into it.",
     discussion: """
-      It keeps the objects of Kubernetes, in place of etcd. Every control-plane node serves it \
+      It keeps the objects of Kubernetes, in place of etcd. Every server serves it \
       with etcd's API: on the socket datastore.sock in its data directory, and over the network \
       with --datastore-api of muster agent. It begins with the first client, and its members \
       follow the cluster.
@@ -91,7 +91,7 @@ struct DatastoreCommand: AsyncParsableCommand {
         """)
       if urls.isEmpty {
         Terminal.note(
-          "note: no agent serves the datastore over the network here. On each control-plane node: "
+          "note: no agent serves the datastore over the network here. On each server: "
             + "muster agent --datastore-api ADDRESS:2379")
       }
     }

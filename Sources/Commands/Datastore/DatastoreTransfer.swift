@@ -76,7 +76,7 @@ struct ImportDatastore: AsyncParsableCommand {
       After a node left its cluster, or a new cluster began without the objects of the old one, \
       the datastore refuses clients until it gets an export or --empty.
 
-      If the files of the only control-plane node are damaged, --force sets them aside.
+      If the files of the only server are damaged, --force sets them aside.
 
       Examples:
 
@@ -280,7 +280,7 @@ extension LocalAgent {
           + (answer.disk == .damaged
             ? "To set its files aside and begin anew, repeat the command with --force"
             : "Remove the cause, then restart the agent, or run the command on another "
-              + "control-plane node"))
+              + "server"))
     }
     if [.absent, .empty].contains(answer.state), size == nil {
       throw Failure("there is nothing to export: this cluster's datastore has no objects yet")

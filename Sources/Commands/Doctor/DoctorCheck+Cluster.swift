@@ -40,7 +40,7 @@ extension DoctorCheck {
       }
       return .warn(
         "the cluster stops if failure domain \(first.name) fails (\(first.healthy) of"
-          + " \(state.voters.count) votes); add a control-plane node in another domain",
+          + " \(state.voters.count) votes); add a server in another domain",
         next: facts.muster("add-node --control-plane"))
     },
     onState("HA-04", "suspected nodes") { facts, state in
@@ -130,7 +130,7 @@ extension DoctorCheck {
   ]
 
   static let tokens = [
-    onState("TOK-01", "long-lived invitations") { facts, _ in
+    onState("TOK-01", "long-lived join tokens") { facts, _ in
       let day = facts.now + .seconds(86_400)
       let longLived = facts.activeTokens.filter { $0.issued.expires.map { $0 > day } ?? true }
       guard let first = longLived.first else { return .pass("none is valid for more than a day") }
@@ -139,7 +139,7 @@ extension DoctorCheck {
         "\(longLived.count) valid for more than a day: \(first.id) \(until)",
         fix: revokeCommands(of: longLived, facts))
     },
-    onState("TOK-02", "invitations for many nodes") { facts, _ in
+    onState("TOK-02", "join tokens for many nodes") { facts, _ in
       let broad = facts.activeTokens.filter { ($0.remaining ?? .max) > 10 }
       guard let first = broad.first else { return .pass("none admits more than 10 nodes") }
       let uses = first.remaining.map { "\($0) nodes" } ?? "any number of nodes"

@@ -123,7 +123,7 @@ extension DoctorCheck {
       return facts.alerts.first { $0.kind == Alert.networkPolicy }
         .map { .warn($0.text, fix: $0.fix) } ?? .pass("none is known to be ignored")
     },
-    componentCheck("K8S-14", "fences and floating addresses") { facts, _ in
+    componentCheck("K8S-14", "fences and virtual IPs") { facts, _ in
       facts.alerts.first { $0.kind == Alert.failover }.map { .warn($0.text, fix: $0.fix) }
         ?? .pass("nothing is known to wait")
     },
@@ -133,7 +133,7 @@ extension DoctorCheck {
       else { return .skip("its end is not known") }
       guard ReleaseSupport(release).hasEnded(at: facts.now) else { return .pass(sentence) }
       return .warn(
-        sentence + ". Upgrade on a control-plane node",
+        sentence + ". Upgrade on a server",
         next: facts.muster("upgrade 1.\(release.minor + 1) --dry-run"))
     },
   ]

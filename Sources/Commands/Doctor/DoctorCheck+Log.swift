@@ -171,12 +171,12 @@ extension DoctorFacts {
     let finding = "its files are damaged: \(damage)"
     guard let state, state.isFormed else {
       return .fail(
-        "\(finding); if other control-plane nodes have the objects, the agent fetches them",
+        "\(finding); if other servers have the objects, the agent fetches them",
         next: startCommand)
     }
     return state.controlPlane.count > 1
       ? .fail(
-        "\(finding); the agent fetches the objects from the other control-plane nodes",
+        "\(finding); the agent fetches the objects from the other servers",
         fix: startCommand)
       : .fail(
         "\(finding); no other node has the objects. Start the agent, and see: "

@@ -129,7 +129,7 @@ extension DoctorCheck {
     onWorker("PRX-04", "worker.json") { facts in
       switch facts.worker {
       case .value(let worker):
-        return .pass("\(worker.list.servers.count) control-plane nodes as of \(worker.list.index)")
+        return .pass("\(worker.list.servers.count) servers as of \(worker.list.index)")
       case .absent:
         return .fail(
           "it is missing; the agent rebuilds it when it starts", fix: facts.restartCommand)

@@ -47,7 +47,7 @@ struct AddOnOptions: ParsableArguments {
     let store = ProgramStore(agent.directory)
     guard let set = try store.current else {
       let command = PackageInstaller.current.command(installing: [.networkPlugins])
-      throw Failure("this node has its own programs. Run: \(command)")
+      throw Failure("this node has its own binaries. Run: \(command)")
     }
     guard !options.dryRun else {
       Terminal.note("note: the standard CNI plugins would be fetched for all nodes")

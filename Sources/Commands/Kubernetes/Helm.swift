@@ -10,7 +10,7 @@ struct Helm: AsyncParsableCommand {
     commandName: "helm", abstract: "Run Helm with this node's kubeconfig.",
     discussion: """
       All arguments go to Helm, except --data-dir. If there is no helm in PATH, the first call \
-      fetches it from where the cluster's programs came, and verifies it.
+      fetches it from where the cluster's binaries came, and verifies it.
 
       Examples:
 

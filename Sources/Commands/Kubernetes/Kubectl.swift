@@ -54,7 +54,7 @@ struct Kubectl: AsyncParsableCommand {
     guard let format = Self.format(program.words) else {
       try directory.requireNode()
       if try NodeFile.load(directory)?.isArbiter == true {
-        throw Failure("an arbiter has no kubectl. Type this on another control-plane node")
+        throw Failure("an arbiter has no kubectl. Type this on another server")
       }
       throw Failure(
         "kubectl is not installed (it is not in PATH); without it only this is answered: "

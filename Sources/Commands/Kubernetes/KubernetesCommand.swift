@@ -192,7 +192,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
         It is refused (exit code 6) if Kubernetes's \
         version skew policy forbids the release. If a component does not come up, the earlier \
-        programs run again.
+        binaries run again.
 
         Examples:
 
@@ -201,7 +201,7 @@ struct KubernetesCommand: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @Option(
-      help: ArgumentHelp("The directory with the programs. It must stay.", valueName: "directory"),
+      help: ArgumentHelp("The directory with the binaries. It must stay.", valueName: "directory"),
       completion: .directory)
     var from: String
 

@@ -6,9 +6,9 @@ import NodeKit
 struct AddNode: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "add-node",
-    abstract: "Create an invitation and print the command to type on the node that joins.",
+    abstract: "Create a join token and print the command to type on the node that joins.",
     discussion: """
-      One invitation holds two secrets: the first admits a control-plane node or a worker, the \
+      One join token holds two secrets: the first admits a server or a worker, the \
       second, in the line with --worker, a worker only. --uses counts both together. Secrets are \
       shown here and never again: the cluster stores only their SHA-256.
 
@@ -16,7 +16,7 @@ struct AddNode: AsyncParsableCommand {
       certificate, and a joining node sends its token only to a server with that certificate.
 
       Unlike in MicroK8s, --token-ttl does not change how many nodes it admits. If --token is not \
-      in hex digits, the string has digits derived from it. While that invitation is open, the \
+      in hex digits, the string has digits derived from it. While that join token is open, the \
       same command prints it again.
 
       Examples:
@@ -45,7 +45,7 @@ struct AddNode: AsyncParsableCommand {
   var uses: UInt32 = 1
   @Flag(help: "Admit a worker only.")
   var worker = false
-  @Flag(help: "Admit a control-plane node only.")
+  @Flag(help: "Admit a server only.")
   var controlPlane = false
   @Option(
     name: [.long, .customShort("t")],
@@ -84,7 +84,7 @@ struct AddNode: AsyncParsableCommand {
     case .yaml: Terminal.out(text.yaml)
     }
     if invitation.isUnchanged == true {
-      Terminal.noteUnchanged("the invitation \(invitation.id) is open")
+      Terminal.noteUnchanged("the join token \(invitation.id) is open")
     }
   }
 }

@@ -17,7 +17,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       starts the agent, and waits until a pod has worked. The cluster has a network, DNS and a \
       storage class. Other machines need only muster join. After an interruption, repeat it.
 
-      The name, the address, the ranges and the domain are kept in agent.yaml. The ranges cannot \
+      The name, the address, the CIDRs and the domain are kept in agent.yaml. The CIDRs cannot \
       be changed later. An unusable value ends it before the download (exit code 2). An existing \
       node refuses other values than it has (exit code 6), except for --listen.
 
@@ -43,9 +43,9 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   @OptionGroup var source: SourceOption
   @Option(file: "Admit the machines that have this secret of 32 hex digits, for an hour.")
   var tokenFile: String?
-  @Flag(help: "Keep applications off all control-plane nodes, also off later ones.")
+  @Flag(help: "Keep applications off all servers, also off later ones.")
   var dedicatedServers = false
-  @Flag(help: "Only get the programs, with restic, lego and Helm, and print their directory.")
+  @Flag(help: "Only get the binaries, with restic, lego and Helm, and print their directory.")
   var fetchOnly = false
 
   func validate() throws {
@@ -99,7 +99,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
           version ?? restored, into: store, begin: beginsEarly ? begin : nil))
     } else if let current, try await asksForOtherPrograms(than: current, in: store) {
       throw Failure(
-        "this node has its programs; run: muster upgrade \(current.release) --with ...", .refused)
+        "this node has its binaries; run: muster upgrade \(current.release) --with ...", .refused)
     } else if let version, let release = current?.release,
       !["1.\(release.minor)", "\(release)"].contains(TypedValue.release(version) ?? version)
     {
@@ -111,7 +111,7 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
       && ProcFiles.process(holding: directory.lock) != nil && !directory.isKubernetesStopped
     guard try await hasBegun.value ? true : start(with: programs, optionsFile) else {
       return Terminal.out(
-        "The programs are here. Start or restart the agent: muster agent\(directory.option)\n"
+        "The binaries are here. Start or restart the agent: muster agent\(directory.option)\n"
           + (token != nil || dedicatedServers ? "Then repeat this command.\n" : ""))
     }
     let release = try await waitUntilReady()
@@ -160,12 +160,12 @@ struct Init: AsyncParsableCommand, TakesAgentOptions {
   private func complete(_ set: ProgramSet, in store: ProgramStore) async throws -> String? {
     guard try NodeFile.load(agent.directory)?.role != .worker, try !store.missing(of: set).isEmpty
     else { return nil }
-    if try store.isFetching { Terminal.note("wait for the agent, which is fetching programs") }
+    if try store.isFetching { Terminal.note("wait for the agent, which is fetching binaries") }
     let fetched = try await source.fetch("\(set.release)", into: store, after: set, isCopy: true)
     guard fetched.name != set.name else { return nil }
     let from = source.from.map { " --from \(shellQuoted($0))" } ?? ""
     Terminal.note(
-      "warning: the source now has other programs than the cluster has recorded, so no machine can "
+      "warning: the source now has other binaries than the cluster has recorded, so no machine can "
         + "join. Afterwards, run: muster upgrade \(set.release)\(from) --no-backup"
         + agent.directory.option)
     return store.path(of: fetched)

@@ -51,10 +51,9 @@ struct InvitationText {
       default: "\(invitation.uses) nodes"
       }
     let roles =
-      isForWorkers
-      ? "worker" : invitation.workerToken == nil ? "control plane" : "control plane or worker"
+      isForWorkers ? "worker" : invitation.workerToken == nil ? "server" : "server or worker"
     let end = invitation.expires.map { "until \($0)" } ?? "without an end"
-    return "Invitation \(invitation.id) admits \(admits) (\(roles)) \(end). Revoke it with: muster "
+    return "Join token \(invitation.id) admits \(admits) (\(roles)) \(end). Revoke it with: muster "
       + "token revoke \(invitation.id)"
   }
 

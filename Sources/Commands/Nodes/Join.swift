@@ -20,7 +20,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
         muster join 10.0.0.1:25000/TOKEN/CHECK --replace n3
         muster join 10.0.0.1 --token-file /root/token --wait 15m --label disk=ssd
 
-      A new machine starts its agent, and fetches the cluster's programs. The log of this node's \
+      A new machine starts its agent, and fetches the cluster's binaries. The log of this node's \
       own single-node cluster is archived. If a join is interrupted after the cluster admitted \
       this node, the agent finishes it; the same command attaches to it. After a join, that \
       command changes nothing, also with a new string of the same cluster.
@@ -45,7 +45,7 @@ struct Join: AsyncParsableCommand, TakesAgentOptions {
   var worker = false
   @Flag(help: "Join as an arbiter, which votes and runs no Kubernetes.")
   var arbiter = false
-  @Flag(help: "Join as a control-plane node. That is the default, and MicroK8s's name for it.")
+  @Flag(help: "Join as a server. That is the default, and MicroK8s's name for it.")
   var controlplane = false
   /// MicroK8s's. muster has no such guard.
   @Flag(help: .private) var disableLowMemoryGuard = false

@@ -73,7 +73,7 @@ struct Leave: AsyncParsableCommand, AsksForAbsence {
     guard let file = try? NodeFile.load(agent.directory), file.role == .controlPlane,
       await LocalClient(agent.directory).hasLeader() == false
     else { return nil }
-    return "\(file.name) has no leader. If it is the last control-plane node, the cluster ends "
+    return "\(file.name) has no leader. If it is the last server, the cluster ends "
       + "with it, and only archive/ keeps its objects and the key of its CA. To keep the cluster "
       + "instead: muster recover\(agent.directory.option)"
   }

@@ -8,7 +8,7 @@ struct Maintenance: AsyncParsableCommand {
     commandName: "maintenance",
     abstract: "Announce that a node will be away for a while, or that it is back.",
     discussion: """
-      A node in maintenance does not lead, and lends its vote to another control-plane node that \
+      A node in maintenance does not lead, and lends its vote to another server that \
       is fit, if there is one. Afterwards it gets the vote back.
       """,
     subcommands: [Enter.self, Exit.self])
@@ -18,7 +18,7 @@ struct Maintenance: AsyncParsableCommand {
       commandName: "enter",
       abstract: "Take leadership and vote from a node before it is switched off.",
       discussion: """
-        Exit code 3 if the other control-plane nodes cannot go on without the node, and 7 if its \
+        Exit code 3 if the other servers cannot go on without the node, and 7 if its \
         vote is still moving when the time is over. It is in maintenance in both cases.
 
         Examples:
@@ -139,7 +139,7 @@ struct Maintenance: AsyncParsableCommand {
     let appended = try await agent.client.append(
       API.maintenance(request), timeout: timeout.duration)
     let state = enter ? "in maintenance" : "not in maintenance any more"
-    Terminal.report(appended, "\(node) is \(state) (index \(appended.last))")
+    Terminal.report(appended, "\(node) is \(state)")
     for note in appended.notes ?? [] { Terminal.out(note + "\n") }
     return appended.exitCode
   }

@@ -81,7 +81,7 @@ struct PolicySetter {
       else { return true }
     }
     let appended = try await agent.client.append(API.changePolicy(change), timeout: Self.timeout)
-    Terminal.out("\(proposal.name) is \(proposal.value) since index \(appended.last).\n")
+    Terminal.out("\(proposal.name) is \(proposal.value) now.\n")
     return appended.isUnchanged != true
   }
 

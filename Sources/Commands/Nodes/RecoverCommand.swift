@@ -12,7 +12,7 @@ struct RecoverCommand: AsyncParsableCommand, ReportsFaultTolerance {
       Run it on any node, with or without its agent. It changes something only if a majority is \
       gone for good, or elects no leader after disks were restored, and it asks first. This node \
       then decides alone. The cluster keeps its id, CA, keys and names. Workers and the \
-      control-plane nodes that answer follow by themselves. The others are turned away until \
+      servers that answer follow by themselves. The others are turned away until \
       muster rejoin is run there.
 
       While a quorum answers, it changes nothing and exits with 3. If only the datastore has lost \

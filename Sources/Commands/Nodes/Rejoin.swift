@@ -7,7 +7,7 @@ struct Rejoin: AsyncParsableCommand {
     commandName: "rejoin",
     abstract: "Bring this node back into its cluster, which was recovered without it.",
     discussion: """
-      It needs no invitation, unless the node was removed or replaced since. The node keeps its \
+      It needs no join token, unless the node was removed or replaced since. The node keeps its \
       name and gets a new key. What only this node has is lost to the cluster: the command says \
       what that is, and keeps the old log and objects in archive/.
 

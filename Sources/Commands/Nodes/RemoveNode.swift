@@ -44,7 +44,7 @@ struct RemoveNode: AsyncParsableCommand, AsksForAbsence {
       command: CommandID.generate().description, target: node, force: force, reason: reason)
     request.ignoresBudgets = budgets.ignoreBudgets
     let appended = try await agent.client.append(API.remove(request), timeout: timeout.duration)
-    Terminal.out("\(node) was removed at index \(appended.last).\n")
+    Terminal.out("\(node) was removed.\n")
     let notes = appended.notes ?? ["Workloads on \(node) run until the machine is stopped."]
     for note in notes { Terminal.out(note + "\n") }
   }

@@ -6,9 +6,9 @@ import NodeKit
 struct RoleCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "role",
-    abstract: "Make a node a worker, a control-plane node or an arbiter.",
+    abstract: "Make a node a worker, a server or an arbiter.",
     discussion: """
-      Run it on a control-plane node. The node keeps its name, its key and its place in the \
+      Run it on a server. The node keeps its name, its key and its place in the \
       cluster. A worker that is promoted must be reachable; it fetches the log and gets a vote if \
       one is needed. A demotion is refused (exit code 3) if the others could not stay available. \
       To remove a node that is gone, use muster remove-node.

@@ -31,7 +31,7 @@ struct SharedToken {
   func invite(by agent: LocalAgent) async throws -> Bool {
     guard try await agent.state().token(secret: Digest(secret: secret)) == nil else {
       Terminal.note(
-        "that token was made an invitation before, which lasts an hour. See: muster token list")
+        "that token was made a join token before, which lasts an hour. See: muster token list")
       return false
     }
     let request = InvitationRequest(
@@ -87,10 +87,10 @@ enum ServerWait {
       // 22: an answer with an error.
       let problem =
         answer.code == 22
-        ? "\(address) has no open invitation with that token" : "\(address) does not answer"
+        ? "\(address) has no open join token with that token" : "\(address) does not answer"
       guard !deadline.hasPassed else {
         throw Failure(
-          "cannot join: \(problem). To wait for it, add --wait 15m. An invitation admits one "
+          "cannot join: \(problem). To wait for it, add --wait 15m. A join token admits one "
             + "node unless --uses says more. For a new one, run there: muster add-node --uses 3",
           answer.code == 22 ? .refused : .unreachable)
       }

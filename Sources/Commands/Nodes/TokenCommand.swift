@@ -4,12 +4,12 @@ import NodeKit
 
 struct TokenCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "token", abstract: "List and revoke invitations.",
+    commandName: "token", abstract: "List and revoke join tokens.",
     subcommands: [ListTokens.self, RevokeToken.self], defaultSubcommand: ListTokens.self)
 
   struct ListTokens: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "list", abstract: "List invitations, without their secrets.",
+      commandName: "list", abstract: "List join tokens, without their secrets.",
       discussion: """
         Examples:
 
@@ -33,7 +33,7 @@ struct TokenCommand: AsyncParsableCommand {
 
   struct RevokeToken: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-      commandName: "revoke", abstract: "Revoke an invitation: it admits nobody any more.",
+      commandName: "revoke", abstract: "Revoke a join token: it admits nobody any more.",
       discussion: """
         Examples:
 
@@ -43,14 +43,14 @@ struct TokenCommand: AsyncParsableCommand {
     @OptionGroup var agent: LocalAgent
     @OptionGroup var timeout: TimeoutOption
     @Argument(
-      help: ArgumentHelp("The invitation's id, as token list shows it.", valueName: "id"),
+      help: ArgumentHelp("The join token's id, as token list shows it.", valueName: "id"),
       completion: .invitations)
     var id: String
 
     func run() async throws {
       let appended = try await agent.client.append(
         API.revoke.of(id).with(.command, CommandID.generate()), timeout: timeout.duration)
-      Terminal.report(appended, "token \(id) was revoked at index \(appended.last)")
+      Terminal.report(appended, "token \(id) was revoked")
     }
   }
 }

@@ -14,7 +14,7 @@ struct Events: AsyncParsableCommand {
       Works beside a running agent, on a stopped node's data directory and on an exported file. A \
       range is FROM..TO, FROM.. or ..TO; each end is \(Selector.forms).
 
-      The table leaves out the successful backups of claims with muster/backup-every. To see \
+      The table leaves out the successful backups of PVCs with muster/backup-every. To see \
       them, add --type backup.
 
       Examples:

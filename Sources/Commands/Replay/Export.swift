@@ -10,7 +10,7 @@ struct Export: AsyncParsableCommand {
     abstract: "Write history into one file that can be mailed and read anywhere.",
     discussion: """
       The file holds the events with their hashes: readers detect every changed byte. It leaves \
-      out secrets: the digests of open invitations, and the values of flags that may be \
+      out secrets: the digests of open join tokens, and the values of flags that may be \
       passwords. With --redact it has no address, no reason and no value of a setting either.
 
       Examples:

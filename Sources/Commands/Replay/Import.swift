@@ -14,7 +14,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
       With --seed: replaces a cluster that has no node left, and is refused while one answers. The \
       new cluster has the old one's whole history, and this node as its only member, with the name \
       and address that the options give (as for muster agent). The old cluster's nodes and \
-      invitations become invalid. A control-plane node of it that still runs somewhere cannot mix \
+      join tokens become invalid. A server of it that still runs somewhere cannot mix \
       with the new cluster; it is told, and joins like any other after muster leave --local. FILE \
       may also be a dead node's data directory: then the new node takes over its name, its objects \
       and its keys, and the old cluster's workers move to the new cluster by themselves (so \
@@ -38,7 +38,7 @@ struct Import: AsyncParsableCommand, TakesAgentOptions {
   var destination: String?
   @Flag(help: "Start a new cluster in the data directory.")
   var seed = false
-  @Flag(help: "Start it although a control-plane node of the old cluster still answers.")
+  @Flag(help: "Start it although a server of the old cluster still answers.")
   var force = false
   @Option(help: ArgumentHelp("Why, for the event that records it.", valueName: "text"))
   var reason: String?

@@ -12,7 +12,7 @@ struct RepairCommand: AsyncParsableCommand {
     discussion: """
       Without --yes nothing is changed. With it, a damaged log is set aside as log.damaged-TIME \
       and never deleted, and a new one begins with the events that can be proven. The agent then \
-      has no vote until it has fetched the rest from the other control-plane nodes.
+      has no vote until it has fetched the rest from the other servers.
 
       While the agent runs, the command says why the nodes find no leader although they are there, \
       as after disks were restored from older copies. With --accept-loss --yes they go on with the \
@@ -29,7 +29,7 @@ struct RepairCommand: AsyncParsableCommand {
   @Flag(help: "Carry out the repair.") var yes = false
   @Flag(
     help: """
-      Without another control-plane node: give up the events after the damage, for good.
+      Without another server: give up the events after the damage, for good.
       """)
   var keepPrefix = false
   @Flag(

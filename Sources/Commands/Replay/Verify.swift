@@ -9,7 +9,7 @@ struct Verify: AsyncParsableCommand {
     commandName: "verify",
     abstract: "Check that no byte of history changed and that all of it is consistent.",
     discussion: """
-      With --cluster the agent also asks every control-plane node to recompute all hashes of its \
+      With --cluster the agent also asks every server to recompute all hashes of its \
       own log, and compares their hashes at the lowest index that all have. It names the nodes \
       whose log is damaged or differs, and those whose objects of Kubernetes differ from the \
       leader's. Exit code 65 if something is wrong.

@@ -12,8 +12,8 @@ struct WhyCommand: AsyncParsableCommand {
     commandName: "why",
     abstract: "Explain the present state: the events that led to it, by index.",
     discussion: """
-      Ask about ha, leader, endpoints, policy, a node by name (even one that is gone), or an \
-      invitation by its id, as token list shows it: who issued it, and who joined with it.
+      Ask about ha, leader, endpoints, policy, a node by name (even one that is gone), or a \
+      join token by its id, as token list shows it: who issued it, and who joined with it.
 
       With --to, it says which NetworkPolicies allow or block a connection from a pod or an \
       address.
@@ -30,7 +30,7 @@ struct WhyCommand: AsyncParsableCommand {
   @OptionGroup var output: OutputOptions
   @Argument(
     help: ArgumentHelp(
-      "ha, leader, endpoints, policy, a node's name, or an invitation's id.",
+      "ha, leader, endpoints, policy, a node's name, or a join token's id.",
       valueName: "question"), completion: .questions)
   var question: String
   @Option(

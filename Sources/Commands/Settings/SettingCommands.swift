@@ -252,10 +252,10 @@ struct GetCommand: AsyncParsableCommand {
     let directory = origin.agent.directory
     let path = SettingFiles(directory, as: .controlPlane).path(digest)
     guard !syntax.isSecret else {
-      throw Failure("muster prints no keys. Each control-plane node has them in \(path)", .refused)
+      throw Failure("muster prints no keys. Each server has them in \(path)", .refused)
     }
     guard let bytes = try directory.read(path), SettingFiles.digest(of: bytes) == digest else {
-      throw Failure("\(path) is missing or damaged; run the command on another control-plane node")
+      throw Failure("\(path) is missing or damaged; run the command on another server")
     }
     guard let text = String(validating: bytes, as: UTF8.self) else {
       throw Failure("that file is not UTF-8 text; copy it from \(path)")

@@ -24,7 +24,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
       """)
 
   enum Format: String, ExpressibleByArgument, CaseIterable {
-    case pretty, yaml, json, short
+    case pretty, wide, yaml, json, short
   }
 
   @OptionGroup var origin: HistoryOrigin
@@ -96,7 +96,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
   }
 
   /// Where the output is shown. YAML and JSON are the same everywhere.
-  private var screen: Screen { format == .pretty || format == .short ? Terminal.screen : .pipe }
+  private var screen: Screen { format == .yaml || format == .json ? .pipe : Terminal.screen }
 
   private func answer(wait: Duration? = nil, timeout: Duration) async throws -> String {
     let limit = self.timeout.flatMap { $0 == .zero ? nil : $0 } ?? .seconds(10)
@@ -205,7 +205,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
 
   private func notRunning(_ error: NotRunning) -> String {
     switch format {
-    case .pretty, .short:
+    case .pretty, .wide, .short:
       let text = "\(error)\n"
       let first = text.prefix { $0 != "\n" }
       return Terminal.coloured(String(first), .red, on: STDOUT_FILENO) + text[first.endIndex...]

@@ -144,7 +144,7 @@ package struct ClusterRanges: Hashable, Sendable {
     let ranges = [pods, services].flatMap { AddressRange.list($0) ?? [] }
     return networks.lazy.compactMap { network in
       ranges.first(where: network.overlaps).map {
-        "the range \($0) overlaps \(network), a network of the machine"
+        "the CIDR \($0) overlaps \(network), a network of the machine"
       }
     }.first
   }
@@ -162,17 +162,17 @@ package struct ClusterRanges: Hashable, Sendable {
       return "pod-range and service-range need the same families of addresses, in the same order"
     }
     for (pods, services) in zip(pods, services) {
-      if pods.overlaps(services) { return "the ranges \(pods) and \(services) overlap" }
+      if pods.overlaps(services) { return "the CIDRs \(pods) and \(services) overlap" }
       if case let sizes = services.isIPv6 ? 108...124 : 12...28, !sizes.contains(services.bits) {
         return "service-range \(services) must be a /\(sizes.lowerBound) to /\(sizes.upperBound)"
       }
     }
     for host in hosts {
       if let range = (pods + services).first(where: { $0.contains(host) }) {
-        return "the range \(range) has \(host), the address of a node"
+        return "the CIDR \(range) has \(host), the address of a node"
       }
       if let family = host.number?.isIPv6, family != services[0].isIPv6 {
-        return "the first range must be of the family of \(host), the address of a node"
+        return "the first CIDR must be of the family of \(host), the address of a node"
       }
     }
     return nil

@@ -50,7 +50,7 @@ extension Cluster {
   func contradiction(_ event: Event) -> String? {
     if case .clusterFormed(let formed) = event {
       if isFormed { return "the cluster was formed before" }
-      return formed.first.role == .controlPlane ? nil : "its first node is not a control-plane node"
+      return formed.first.role == .controlPlane ? nil : "its first node is not a server"
     }
     guard isFormed else { return "there is no cluster yet" }
     switch event {

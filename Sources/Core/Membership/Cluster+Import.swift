@@ -12,7 +12,7 @@ extension Cluster {
       return "it follows index \(imported.sourceIndex), but the index before it is \(lastIndex)"
     }
     let first = imported.first
-    guard first.role == .controlPlane else { return "its first node is not a control-plane node" }
+    guard first.role == .controlPlane else { return "its first node is not a server" }
     let isKnown =
       members.contains(first.id) || departed(first.id) != nil || activeNode(key: first.key) != nil
       || tombstones.contains(first.key)

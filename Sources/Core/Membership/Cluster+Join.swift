@@ -80,7 +80,7 @@ extension Cluster {
   /// Returns the reason why a node of this role cannot have these endpoints; nil if it can.
   private static func endpointError(_ endpoints: Endpoints, of role: NodeRole) -> String? {
     if role == .controlPlane, endpoints.datastore == nil {
-      return "a control-plane node needs a datastore endpoint"
+      return "a server needs a datastore endpoint"
     }
     if role == .worker, endpoints.datastore != nil || endpoints.apiserver != nil {
       return "a worker has neither a datastore nor an API server endpoint"

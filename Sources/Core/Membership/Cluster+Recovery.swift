@@ -65,7 +65,7 @@ extension Cluster {
     if recovered.incarnation <= incarnation { return "the incarnation is \(incarnation) already" }
     let named = [recovered.voter] + recovered.followers + recovered.lost
     return named.sorted() == controlPlane.map(\.id).sorted()
-      ? nil : "it does not name each control-plane node once"
+      ? nil : "it does not name each server once"
   }
 
   mutating func apply(_ recovered: ClusterRecovered, _ recorded: RecordedEvent) {

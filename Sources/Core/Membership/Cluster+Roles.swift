@@ -150,7 +150,7 @@ extension Cluster {
   func contradiction(_ promoted: NodePromoted) -> String? {
     if let why = inactiveReason(promoted.node) { return why }
     if members[promoted.node]?.isControlPlane == true {
-      return "node \(promoted.node) is a control-plane node already"
+      return "node \(promoted.node) is a server already"
     }
     return promoted.endpoints.datastore == nil ? "it has no datastore endpoint" : nil
   }

@@ -10,6 +10,14 @@ extension NodeRole {
     case .worker: "worker"
     }
   }
+
+  /// What a sentence calls a node of this role.
+  package var noun: String { self == .controlPlane ? "server" : name }
+
+  /// Returns what a sentence calls the nodes of some roles, like "servers or workers".
+  package static func plural(of roles: [NodeRole]) -> String {
+    joinedList(roles.map { $0.noun + "s" }, "or")
+  }
 }
 
 extension DatastoreRole {
@@ -46,7 +54,7 @@ extension Refusal: CustomStringConvertible {
     let next = "Make a new one with: muster add-node"
     return switch self {
     case .tokenUnknown: "this cluster knows no such token. \(next)"
-    case .tokenMissing(let id): "no invitation has the id \(id). See: muster token list"
+    case .tokenMissing(let id): "no join token has the id \(id). See: muster token list"
     case .tokenExpired(let id, let at): "token \(id) expired at \(at.rfc3339). \(next)"
     case .tokenUsedUp(let id, let uses, let last):
       "token \(id) is used up: it admits \(counted(Int(uses), "node")), and \(last.name) spent it"
@@ -55,15 +63,15 @@ extension Refusal: CustomStringConvertible {
     case .tokenRevoked(let id, let revocation):
       "token \(id) was revoked by \(revocation.actor) at \(revocation.time.rfc3339). \(next)"
     case .tokenRole(let id, let asked, let admits):
-      "token \(id) with this secret admits \(joinedList(admits.map(\.name), "or")) nodes only, "
-        + "not a \(asked.name) node. "
+      "token \(id) with this secret admits \(NodeRole.plural(of: admits)) only, "
+        + "not a \(asked.noun). "
         + (asked == .controlPlane
-          ? "Join with --worker, or make an invitation with: muster add-node --control-plane"
+          ? "Join with --worker, or make a join token with: muster add-node --control-plane"
           : "Use the string that add-node prints for workers")
     case .tokenTaken(let id):
-      "this token belongs to invitation \(id), which still counts. Revoke it first (muster token"
+      "this token belongs to join token \(id), which still counts. Revoke it first (muster token"
         + " revoke \(id)) or let the token be drawn"
-    case .tokenInvalid(let why): "this invitation makes no sense: \(why)"
+    case .tokenInvalid(let why): "this join token makes no sense: \(why)"
     default: ""
     }
   }
@@ -117,12 +125,12 @@ extension Refusal: CustomStringConvertible {
     case .reasonMissing(let name):
       "removing \(name) by force needs a reason, which stays in the log: add --reason TEXT"
     case .lastControlPlane(let name, 0):
-      "\(name) is the only control-plane node and holds the only copy of the cluster's log. Join"
-        + " another control-plane node first"
+      "\(name) is the only server and holds the only copy of the cluster's log. Join"
+        + " another server first"
     case .lastControlPlane(let name, let dependents):
-      "\(name) is the only control-plane node and holds the only copy of the cluster's log;"
+      "\(name) is the only server and holds the only copy of the cluster's log;"
         + " \(counted(dependents, "other node")) would be left without it. Join another"
-        + " control-plane node first, or take the others out before"
+        + " server first, or take the others out before"
     case .quorumLoss(let name, let loss): quorumMessage(name, loss)
     case .nodeUnreachable(let name):
       "\(name) does not answer, so it could not take up another role. Bring it back, or, if it is"
@@ -130,7 +138,7 @@ extension Refusal: CustomStringConvertible {
     case .noSuccessor(let name, let obstacles):
       "\(name) holds the last vote that counts, and no other node can take it: "
         + "\(obstacles.joined(separator: "; ")). Try again once muster status shows a standby"
-        + " without a problem, or join another control-plane node"
+        + " without a problem, or join another server"
     case .lastCopy(let name, let unready):
       "\(name) may have the only copy of some Kubernetes objects, because the datastore is not"
         + " ready on \(joinedList(unready, "and")). To see what it needs: muster recover --dry-run"
@@ -146,7 +154,7 @@ extension Refusal: CustomStringConvertible {
       ? "none is"
       : loss.reachable.joined(separator: " ")
         + (loss.reachable.count == 1 ? " alone is" : " are")
-    let next = "Bring back a voter, or join another control-plane node, first"
+    let next = "Bring back a voter, or join another server, first"
     return switch loss.when {
     case .now:
       "the departure of \(name) needs \(loss.needed) of today's \(voters) (\(list)), and"
@@ -167,7 +175,7 @@ extension Refusal: CustomStringConvertible {
     case .notFormed: "there is no cluster yet"
     case .requestInvalid(let why): "this request cannot be recorded: \(why)"
     case .versionTooOld(let names, let format):
-      "this is possible once every control-plane node runs muster "
+      "this is possible once every server runs muster "
         + EventType.releases[format - 1]
         + " or later, and \(joinedList(names, "and")) \(names.count == 1 ? "does" : "do") not, or"
         + " \(names.count == 1 ? "has" : "have") not been reached since the leader started. See:"

@@ -93,11 +93,11 @@ package struct Health: Codable, Hashable, Sendable {
 
   /// The assertions of every cluster; the agent's own answer comes first.
   package static let catalogue: [(id: String, what: String)] = [
-    ("agent", "the agent to answer"), ("datastore", "the datastore on all control-plane nodes"),
+    ("agent", "the agent to answer"), ("datastore", "the datastore on all servers"),
     ("leader", "a leader"),
     ("voters", "all voters in contact, caught up and able to write"),
-    ("applied", "every control-plane node within \(lagLimit) entries of the newest"),
-    ("history", "one history on all control-plane nodes"),
+    ("applied", "every server within \(lagLimit) entries of the newest"),
+    ("history", "one history on all servers"),
     ("identity", "one agent for each member, and one cluster"),
     ("roles", "datastore roles at their target"), ("clocks", "clocks within 1 s of each other"),
     ("space", "free space on disks and in logs"), ("suspicion", "no node under suspicion"),
@@ -163,7 +163,7 @@ extension HealthFacts {
     }
     let name = cluster.name(of: leader)
     return isConfirmed
-      ? (true, "\(name), term \(cluster.term)") : (false, "\(name) did not confirm in time")
+      ? (true, name) : (false, "\(name) did not confirm in time")
   }
 
   fileprivate var voters: (Bool, String) {
@@ -214,7 +214,7 @@ extension HealthFacts {
 
   fileprivate var applied: (Bool, String) {
     let problems = laggingReplicas.map(\.text)
-    return problems.isEmpty ? holds("index \(newest)") : (false, problems.joined(separator: "; "))
+    return problems.isEmpty ? holds("up to date") : (false, problems.joined(separator: "; "))
   }
 
   fileprivate var history: (Bool, String) {
@@ -224,7 +224,7 @@ extension HealthFacts {
         false, "\(joinedList(divergent, "and")) \(verb) from the others at index \(comparedAt)"
       )
     }
-    return holds("the same hash at index \(comparedAt)")
+    return holds("the same hash")
   }
 
   /// Machines left over from a preceding cluster are not a fault.
@@ -242,7 +242,7 @@ extension HealthFacts {
     // After a restore, the node takes a moment to report that it lacks the programs, and later
     // to report their release.
     if problems.isEmpty, cluster.setup.programs != nil, !cluster.runsKubernetes {
-      parts.append(Alert("no control-plane node runs Kubernetes yet"))
+      parts.append(Alert("no server runs Kubernetes yet"))
       problems = parts.map(\.text)
     }
     guard cluster.runsKubernetes || !problems.isEmpty else { return nil }
@@ -280,13 +280,9 @@ extension HealthFacts {
   fileprivate var roles: (Bool, String) {
     if let departure = cluster.departure {
       let verb = departure.kind == .demote ? departure.kind.verb : "departs"
-      return (
-        false, "\(cluster.name(of: departure.node)) \(verb) since index \(departure.index)"
-      )
+      return (false, "\(cluster.name(of: departure.node)) \(verb)")
     }
-    if let joint = cluster.joint {
-      return (false, "the voters are changing since index \(joint.index)")
-    }
+    if cluster.joint != nil { return (false, "the voters are changing") }
     guard observedHealth.hasLeader, let leader = cluster.leader else {
       return (false, "unknown without a leader")
     }
@@ -352,7 +348,7 @@ extension HealthFacts {
         return "\(worker.name) has not asked for endpoints yet"
       }
       guard index < cluster.endpointIndex else { return nil }
-      return "\(worker.name) has the endpoints of index \(index), not \(cluster.endpointIndex)"
+      return "\(worker.name) has an older list of API servers"
     }
     return ownWorkers.compactMap { worker in problem(of: worker).map { Alert(of: worker.name, $0) }
     }
@@ -362,7 +358,7 @@ extension HealthFacts {
     guard !ownWorkers.isEmpty else { return (true, "no workers") }
     let problems = laggingWorkers.map(\.text)
     return problems.isEmpty
-      ? (true, "\(counted(ownWorkers.count, "worker")) at index \(cluster.endpointIndex)")
+      ? (true, counted(ownWorkers.count, "worker"))
       : (false, problems.joined(separator: "; "))
   }
 }

@@ -219,7 +219,7 @@ private struct VoterSummary {
   private func singleVoterSentence(_ voter: String) -> String {
     let standbys = cluster.nodes(.standby).map(\.name)
     if standbys.isEmpty {
-      let alone = cluster.controlPlane.count == 1 ? "the only control-plane node" : "the only voter"
+      let alone = cluster.controlPlane.count == 1 ? "the only server" : "the only voter"
       return "can lose: 0 more nodes · losing \(voter), \(alone), stops the cluster"
     }
     return "can lose: 0 more nodes · losing \(voter), the only voter, stops the cluster;"

@@ -146,14 +146,14 @@ struct NextStep {
       steps.append("muster add-node, and muster join on \(others)")
     }
     return steps.filter { !$0.isEmpty }.joined(separator: ", then ")
-      + ": three control-plane nodes make it highly available"
+      + ": three servers make it highly available"
   }
 
   private var spreadAdvice: String? {
     guard availability.domains.count > 1,
       availability.domains.contains(where: { $0.isCritical && $0.healthy > 1 })
     else { return nil }
-    return "join a control-plane node in another failure domain (muster agent --failure-domain)"
+    return "join a server in another failure domain (muster agent --failure-domain)"
   }
 }
 

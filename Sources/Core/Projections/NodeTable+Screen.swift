@@ -4,7 +4,7 @@ import Membership
 
 extension NodeTable {
   /// The columns that a narrow terminal leaves out, in this order.
-  private static let optionalColumns = ["INDEX", "ADDRESS", "DOMAIN", "LAG", "VERSION", "AGE"]
+  private static let optionalColumns = ["ADDRESS", "DOMAIN", "VERSION", "AGE"]
 
   /// Returns what `muster nodes` prints. The wide table has every column on any screen.
   package func text(wide: Bool, on screen: Screen) -> String {

@@ -81,7 +81,7 @@ extension RecoveryFacts {
     case .none:
       return RecoveryGuide(
         "there is no node in \(path)", lost: sinceBackup, type: muster("restore FILE"),
-        "That is for a cluster whose control-plane nodes are all gone. If one is left, run muster "
+        "That is for a cluster whose servers are all gone. If one is left, run muster "
           + "recover there. If the cluster had the setting backup.to, give its value in place of "
           + "FILE: that brings the volumes back, too.")
     case .unreadable(let reason): return withoutIdentity(reason)
@@ -110,8 +110,8 @@ extension RecoveryFacts {
     return RecoveryGuide(
       "this node has lost its identity: \(reason)", lost: ["what only this node has"],
       type: moveNode,
-      "Then start the agent, and run muster join with --replace \(name). If no other control-plane "
-        + "node is left, run this before the start instead: \(seed)")
+      "Then start the agent, and run muster join with --replace \(name). If no other server "
+        + "is left, run this before the start instead: \(seed)")
   }
 
   private var onStoppedControlPlane: RecoveryGuide {
@@ -161,18 +161,18 @@ extension RecoveryFacts {
         "\(found); its objects are intact up to revision \(revision)",
         lost: ["the events after the last backup"], type: muster("datastore export saved-objects"),
         "Then restore a backup, or begin a new cluster, and load that file there. If another "
-          + "control-plane node is left, run muster leave --local instead, " + join)
+          + "server is left, run muster leave --local instead, " + join)
     }
     guard !peers.isEmpty else {
       return RecoveryGuide(
         found, lost: sinceBackup, type: moveNode,
-        mount + "If another control-plane node is left, run muster leave --local instead, "
+        mount + "If another server is left, run muster leave --local instead, "
           + "\(join) \(thenRestore)")
     }
     return RecoveryGuide(
       found, lost: ["what only this node had, and \(joinedList(peers, "and")) did not get"],
       type: muster("leave --local"),
-      mount + "After the command, \(join) If no other control-plane node is left, restore a backup "
+      mount + "After the command, \(join) If no other server is left, restore a backup "
         + "instead.")
   }
 
@@ -184,15 +184,15 @@ extension RecoveryFacts {
     }
     return RecoveryGuide(
       "\(name) is a worker, and reaches no leader", type: "muster recover",
-      on: "a control-plane node, or on a new machine if none is left",
+      on: "a server, or on a new machine if none is left",
       "Leave this worker as it is: it follows by itself.")
   }
 
   private var onControlPlane: RecoveryGuide {
     guard let survey else {
       return RecoveryGuide(
-        "the log of \(name) does not have it as a control-plane node", type: "muster recover",
-        on: "another control-plane node", "If there is none, restore a backup.")
+        "the log of \(name) does not have it as a server", type: "muster recover",
+        on: "another server", "If there is none, restore a backup.")
     }
     if let guide = aboutBrokenDatastores(survey) { return guide }
     let lostToDatastore = survey.hasLeader ? survey.datastore.lostNodes : nil
@@ -267,14 +267,14 @@ extension RecoveryFacts {
     if let rival {
       return RecoveryGuide(
         rival, lost: ["what changed only on the side that you give up"],
-        type: "muster rejoin --force", on: "each control-plane node of that side",
+        type: "muster rejoin --force", on: "each server of that side",
         "Keep the side that the workers follow (muster nodes).")
     }
     if let guide = aboutObjects(silent: survey.silent) { return guide }
     if !survey.hasAPIServer {
       return RecoveryGuide(
         "no API server is left, only arbiters", type: muster("role \(name) control-plane"),
-        "If this machine cannot run Kubernetes, join another control-plane node instead.")
+        "If this machine cannot run Kubernetes, join another server instead.")
     }
     if let node = survey.turnedAway.first {
       return RecoveryGuide(
@@ -337,7 +337,7 @@ extension RecoveryFacts {
         "\(file) was moved, deleted or replaced, and only the running agent has its content",
         type: muster("datastore export saved-objects"),
         "If you moved it, move it back instead. Otherwise restart the agent after the export. If "
-          + "no other control-plane node has the objects, then run: "
+          + "no other server has the objects, then run: "
           + muster("datastore import --force saved-objects"))
     case .damaged:
       RecoveryGuide(
@@ -363,7 +363,7 @@ extension RecoveryFacts {
         "\(name) lost its objects, and no node that has them leads the datastore",
         lost: ["what changed after the backup, if all nodes have lost their objects"],
         type: muster("datastore status"),
-        "Start the control-plane nodes that are down. If all have lost their objects, stop them, "
+        "Start the servers that are down. If all have lost their objects, stop them, "
           + "and restore a backup.")
     case .ended(let reason):
       RecoveryGuide(

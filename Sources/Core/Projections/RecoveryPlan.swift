@@ -241,7 +241,7 @@ package struct RecoveryPlan: Equatable, Sendable {
 
   /// Returns the sentences for a cluster in which only arbiters are left.
   package static func noAPIServer(on arbiter: String) -> String {
-    "No API server is left, only arbiters. Join a control-plane node, or run: muster role "
+    "No API server is left, only arbiters. Join a server, or run: muster role "
       + "\(arbiter) control-plane"
   }
 
@@ -359,7 +359,7 @@ package struct RecoveryPlan: Equatable, Sendable {
       let verb = event.lost.count == 1 ? "is" : "are"
       lines.append("\(names(event.lost)) \(verb) turned away until muster rejoin is run there")
     }
-    return lines + ["open invitations are revoked"]
+    return lines + ["open join tokens are revoked"]
   }
 }
 

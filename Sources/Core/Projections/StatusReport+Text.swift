@@ -22,7 +22,10 @@ extension StatusReport {
   package var pretty: String { text(on: .pipe) }
 
   /// Returns the full text for people.
-  package func text(on screen: Screen) -> String {
+  /// - Parameters:
+  ///   - screen: where the text is shown.
+  ///   - isWide: whether it has the positions in the log, too.
+  package func text(on screen: Screen, isWide: Bool = false) -> String {
     func list(_ addresses: [Address]) -> String {
       addresses.isEmpty ? "none" : addresses.map(\.description).joined(separator: " ")
     }
@@ -61,11 +64,15 @@ extension StatusReport {
     text += backup?.line(on: screen) ?? ""
     for stake in stakes { text += "  \(stake)\n" }
     if let pending { text += "under way: \(pending)\n" }
+    let plain = nodeTable(isWide: isWide)
     let table =
       screen.isTerminal
-      ? nodes.decorated(nodeTable, on: screen, width: screen.width) : nodeTable.render(indent: 2)
+      ? nodes.decorated(plain, on: screen, width: isWide ? nil : screen.width)
+      : plain.render(indent: 2)
+    let moment = isWide ? place : time.rfc3339
     let advice = next.map { "\(screen.painted("next:", .cyan)) \($0)\n" } ?? ""
-    return screen.wrapped(text) + "\n" + table + "\n" + screen.wrapped(advice + basisText) + "\n"
+    let ending = advice + "as of \(moment), \(basisText)"
+    return screen.wrapped(text) + "\n" + table + "\n" + screen.wrapped(ending) + "\n"
       + workerProblems.map { $0.line(on: screen) }.joined()
   }
 
@@ -97,19 +104,17 @@ extension StatusReport {
     return ", \(names.count == 1 ? "release" : "releases") \(joinedList(names, "and"))"
   }
 
-  private var nodeTable: TextTable {
+  private func nodeTable(isWide: Bool) -> TextTable {
     // If all nodes are in one failure domain, the column says nothing.
     let domains = Set(nodes.rows.map(\.failureDomain)).count > 1
     return TextTable(
       header: ["NODE", "ROLE", "STATE"] + (domains ? ["DOMAIN"] : [])
-        + ["INDEX", "LAG", "CONTACT", "ADDRESS"],
+        + (isWide ? ["INDEX", "LAG"] : []) + ["CONTACT", "ADDRESS"],
       rows: nodes.rows.map { row in
         [row.isHere ? "\(row.name) *" : row.name, row.statusRole, row.statusState]
           + (domains ? [row.failureDomain] : [])
-          + [
-            row.index.map(String.init) ?? "-", row.lag.map(String.init) ?? "-", row.contact,
-            row.endpoints.cluster.description,
-          ]
+          + (isWide ? [row.index.map(String.init) ?? "-", row.lag.map(String.init) ?? "-"] : [])
+          + [row.contact, row.endpoints.cluster.description]
       })
   }
 
@@ -118,15 +123,15 @@ extension StatusReport {
   private var basisText: String {
     let lead = leader.map { "leader \($0)" } ?? "no leader"
     return switch basis {
-    case .confirmed: "as of \(place), \(lead), confirmed by the leader"
+    case .confirmed: "\(lead), confirmed by the leader"
     case .local(.some) where leader != nil && leader == answeredBy:
-      "as of \(place), \(lead), which no majority of voters has confirmed just now"
+      "\(lead), which no majority of voters has confirmed just now"
     case .local(.some(let age)):
-      "as of \(place), \(lead), seen from \(answeredBy ?? "?") which heard from the leader"
+      "\(lead), seen from \(answeredBy ?? "?") which heard from the leader"
         + " \(Age(age).precise) ago"
     case .local(nil):
-      "as of \(place), \(lead), seen from \(answeredBy ?? "?") which has heard from no leader yet"
-    case .replayed: "as of \(place), \(lead), replayed: contact and lag are not recorded"
+      "\(lead), seen from \(answeredBy ?? "?") which has heard from no leader yet"
+    case .replayed: "\(lead), replayed: contact is not recorded"
     }
   }
 }

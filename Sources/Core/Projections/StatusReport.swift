@@ -146,10 +146,9 @@ package struct StatusReport: Codable, Hashable, Sendable {
 
   private static func pendingChange(in state: Cluster) -> String? {
     guard let departure = state.departure else {
-      return state.joint.map { "the voters are changing (since index \($0.index))" }
+      return state.joint.map { _ in "the voters are changing" }
     }
-    return
-      "\(state.name(of: departure.node)) \(departure.kind.verb) (since index \(departure.index))"
+    return "\(state.name(of: departure.node)) \(departure.kind.verb)"
   }
 
   /// Returns the most urgent advice. A failure of the datastore comes first. A missing voter is

@@ -135,8 +135,7 @@ package struct WhatIfSimulation {
     guard member.isActive, member.record.role == role, cluster.departure?.node != member.id else {
       return false
     }
-    note(
-      "nothing: \(member.name) is a \(role.name) node already, since index \(member.roleIndex)")
+    note("nothing: \(member.name) is a \(role.noun) already")
     return true
   }
 

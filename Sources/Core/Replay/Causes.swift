@@ -18,7 +18,7 @@ extension EventHistory {
     for assignment in assigned.assignments {
       guard let member = before.node(assignment.node) else { continue }
       if member.datastoreRole == nil, member.roleIndex != member.joinIndex {
-        add(member.roleIndex, "made \(member.name) a control-plane node, without a role yet")
+        add(member.roleIndex, "made \(member.name) a server, without a role yet")
       } else if member.datastoreRole == nil {
         add(member.joinIndex, "made \(member.name) a member, without a role yet")
       } else if member.isSuspected {

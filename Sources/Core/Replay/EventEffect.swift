@@ -47,7 +47,7 @@ struct EventPhraser {
     return "cluster \(event.cluster) with \(event.first.name) \(event.first.endpoints.cluster), "
       + "imported from cluster \(event.source) at index \(event.sourceIndex)"
       + (members.isEmpty ? "" : "; left behind: \(members.joined(separator: " "))")
-      + (revoked == 0 ? "" : "; \(counted(revoked, "invitation")) revoked")
+      + (revoked == 0 ? "" : "; \(counted(revoked, "join token")) revoked")
   }
 
   func recoveryPhrase(_ event: ClusterRecovered) -> String {
@@ -57,12 +57,12 @@ struct EventPhraser {
     let revoked = after.tokens.count { $0.revocation?.index == after.lastIndex }
     return "\(name(event.voter)) decides alone in incarnation \(event.incarnation)"
       + list("following", event.followers) + list("lost", event.lost)
-      + (revoked == 0 ? "" : "; \(counted(revoked, "invitation")) revoked")
+      + (revoked == 0 ? "" : "; \(counted(revoked, "join token")) revoked")
   }
 
   func invitation(_ token: TokenIssued) -> String {
     let roles = Token(issued: token, index: 0, time: after.lastTime, actor: "").roles
-    return "for \(joinedList(roles.map(\.name), "or")) nodes, "
+    return "for \(NodeRole.plural(of: roles)), "
       + (token.uses == 0 ? "any number of uses" : counted(Int(token.uses), "use")) + ", "
       + (token.expires.map { "until \($0.rfc3339)" } ?? "never expires")
   }

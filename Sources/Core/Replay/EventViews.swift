@@ -21,7 +21,7 @@ extension EventPhraser {
     case .nodeRemoved(let event): removal(event)
     case .nodeReplaced(let event):
       "\(before.name(of: event.node)) (\(event.node)) is replaced by \(joinPhrase(event.joined))"
-    case .nodePromoted(let event): "\(name(event.node)) becomes a control-plane node"
+    case .nodePromoted(let event): "\(name(event.node)) becomes a server"
     case .nodeDemoted(let event): "\(name(event.node)) becomes a worker"
     case .endpointRefreshed(let event): endpointPhrase(event)
     case .roleAssigned(let event): roles(event)
@@ -149,12 +149,12 @@ extension EventHistory {
     case .maintenanceExited(let exited):
       try addLast(.maintenanceEntered, about: exited.node) { "took \($0) into maintenance" }
     case .tokenRevoked(let revoked):
-      add(before.token(revoked.id)?.index, "issued the invitation that was revoked")
+      add(before.token(revoked.id)?.index, "issued the join token that was revoked")
     case .nodeJoined(let joined):
-      add(before.token(joined.token)?.index, "issued the invitation of \(joined.node.name)")
+      add(before.token(joined.token)?.index, "issued the join token of \(joined.node.name)")
     case .nodeReplaced(let replaced):
       let successor = replaced.joined.node.name
-      add(before.token(replaced.joined.token)?.index, "issued the invitation of \(successor)")
+      add(before.token(replaced.joined.token)?.index, "issued the join token of \(successor)")
       add(
         before.node(replaced.node)?.joinIndex, "made a member of the one that \(successor) replaced"
       )

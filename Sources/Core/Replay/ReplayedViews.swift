@@ -9,7 +9,7 @@ package enum ReplayedViews {
     let report = StatusReport(cluster, now: now, observedHealth: nil, basis: .replayed)
     let provider = try? ProviderFile.render(EndpointList(cluster).apiservers)
     return [
-      ("status", withoutIndexLine(report.pretty)),
+      ("status", withoutMoment(report.pretty)),
       ("nodes", report.nodes.table(wide: true).render()),
       ("tokens", TokenList(cluster, now: now).table().render()),
       ("provider.yaml", provider ?? "(not written: no api server)\n"),
@@ -17,9 +17,9 @@ package enum ReplayedViews {
     ]
   }
 
-  /// Removes the line with index and time, which changes with every event.
-  private static func withoutIndexLine(_ text: String) -> String {
+  /// Removes the line with the time, which changes with every event.
+  private static func withoutMoment(_ text: String) -> String {
     text.split(separator: "\n", omittingEmptySubsequences: false)
-      .filter { !$0.hasPrefix("as of index") }.joined(separator: "\n")
+      .filter { !$0.hasPrefix("as of ") }.joined(separator: "\n")
   }
 }

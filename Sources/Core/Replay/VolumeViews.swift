@@ -18,7 +18,7 @@ extension VolumeEvent {
         ? "\(placement.volume) is on \(placement.node)"
         : "\(placement.volume) stays on \(placement.node) (\(placement.problem))"
     case .backupBegun(let start):
-      if start.isFrequent { return "claims with an interval of their own are saved" }
+      if start.isFrequent { return "PVCs with an interval of their own are saved" }
       return start.retried == nil ? "a backup of everything begins" : "some backups are caught up"
     case .backupEnded(let outcome):
       let running = outcome.unfinished.values.count(where: \.isRunning)

@@ -49,10 +49,8 @@ package enum WhatIfChange: Hashable, Sendable {
       let count = names.count == 2 ? Int(names[0]) : 1
       let word = names[names.count - 1]
       let isWorker = ["worker", "workers"].contains(word)
-      guard let count, count >= 1,
-        isWorker
-          || ["voter", "voters", "control-plane", "node", "nodes"].contains(word)
-      else { throw Self.usageError }
+      let servers = ["server", "servers", "voter", "voters", "control-plane", "node", "nodes"]
+      guard let count, count >= 1, isWorker || servers.contains(word) else { throw Self.usageError }
       guard count <= 100 else { throw HistoryQueryError("what-if join takes at most 100 nodes") }
       self = .join(count: count, role: isWorker ? .worker : .controlPlane)
     default: throw Self.usageError
@@ -306,7 +304,7 @@ extension WhatIfChange {
     case .remove(let name), .removeNode(let name, false, _): "\(name) is removed"
     case .removeNode(let name, true, _): "\(name) is removed by force"
     case .leave(let name): "\(name) leaves"
-    case .promote(let name): "\(name) becomes a control-plane node"
+    case .promote(let name): "\(name) becomes a server"
     case .demote(let name): "\(name) becomes a worker"
     case .fail(let names):
       "\(Basics.joinedList(names, "and")) \(names.count == 1 ? "fails" : "fail")"
@@ -314,7 +312,7 @@ extension WhatIfChange {
       "\(Basics.joinedList(names, "and")) \(names.count == 1 ? "is" : "are") away and "
         + (names.count == 1 ? "comes back" : "come back")
     case .maintenance(let name): "\(name) is away for maintenance and comes back"
-    case .join(let count, let role): "\(counted(count, "\(role.name) node")) join"
+    case .join(let count, let role): "\(counted(count, role.noun)) join"
     case .loseZone(let zone): "the failure domain \(zone) is lost"
     case .policy(let change): "the policy says \(change.words)"
     case .settings(let changes): "\(RolloutPlan(changing: changes).title) is rolled out"

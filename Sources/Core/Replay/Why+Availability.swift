@@ -24,7 +24,7 @@ extension Why {
         "\(counted(state.voters.count, "node")) of \(state.controlPlane.count) in the control plane"
           + (state.voters.count == 1 ? " votes" : " vote")
           + (more > 0
-            ? "; three must: join \(counted(more, "more control-plane node"))"
+            ? "; three must: join \(counted(more, "more server"))"
             : "; three must vote"))
     }
     var citations: [Citation] = [(change?.index, "the last change of what can be lost")]

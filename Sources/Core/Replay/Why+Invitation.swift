@@ -10,12 +10,12 @@ extension Why {
   static func invitation(
     _ history: EventHistory, _ token: Token, now: Timestamp, recorded: Timestamp
   ) throws -> Why {
-    let name = "invitation \(token.id)"
+    let name = "join token \(token.id)"
     let uses =
       token.issued.uses == 0 ? "any number of uses" : counted(Int(token.issued.uses), "use")
     var verdict = [
       "\(name) was issued at \(position(token.index, token.time)) by \(token.actor), for "
-        + "\(joinedList(token.roles.map(\.name), "or")) nodes, \(uses), "
+        + "\(NodeRole.plural(of: token.roles)), \(uses), "
         + (token.issued.expires.map { "until \($0.rfc3339)" } ?? "without an end")
     ]
     verdict += token.redemptions.map {

@@ -13,7 +13,7 @@ extension Why {
     guard let id = member?.id ?? gone?.node else {
       var unknown = HistoryQueryError(unknownNode: name, in: state)
       unknown.description +=
-        "; or ask for \(joinedList(topics, "or")), or for an invitation by its id: muster token "
+        "; or ask for \(joinedList(topics, "or")), or for a join token by its id: muster token "
         + "list"
       throw unknown
     }
@@ -61,7 +61,7 @@ extension Why {
   private static func active(_ state: Cluster, _ member: Member) -> [String] {
     let duty = member.datastoreRole?.name ?? "no datastore role"
     var verdict = [
-      "\(member.name) is a \(member.record.role.name) node"
+      "\(member.name) is a \(member.record.role.noun)"
         + (member.isControlPlane ? ": \(duty)" : "") + ", at \(member.record.endpoints.cluster)"
     ]
     if let since = member.suspectedSince {
@@ -71,7 +71,7 @@ extension Why {
     if let outage = state.setup.failover.outages[member.id] {
       verdict.append(
         "\(member.name) is down since \(outage.since.rfc3339): its agent is silent, and no "
-          + "control-plane node reaches its kubelet"
+          + "server reaches its kubelet"
           + (outage.fence == nil ? "" : ". It is fenced: known to be off"))
     }
     if let since = member.replicaLostSince {

@@ -59,7 +59,7 @@ package struct ToolDistributor: FeatureOperation {
     var set = try store.current
     // An arbiter has no programs, but may lead.
     if set == nil, agent.worker == nil {
-      set = try await agent.controlPlane("fetch programs").cluster().setup.programs
+      set = try await agent.controlPlane("fetch binaries").cluster().setup.programs
     }
     var source = try ProgramSource(set?.source ?? "", into: store)
     source.warn = { [logger] in logger.warning("\($0)") }

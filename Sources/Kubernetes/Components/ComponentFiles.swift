@@ -44,7 +44,7 @@ struct ComponentFiles: Sendable {
 
   private func trusted() throws -> String {
     guard let text = try KubernetesFiles(directory).caPEM()?.certificate else {
-      throw Failure("\(directory.kubernetes)/ca.crt is missing; copy it from a control-plane node")
+      throw Failure("\(directory.kubernetes)/ca.crt is missing; copy it from a server")
     }
     return text
   }
@@ -122,7 +122,7 @@ struct ComponentFiles: Sendable {
     guard let key = try fitting(text, kind) else {
       throw Failure(
         kind == .node
-          ? "\(directory.kubernetes)/ca.crt is not the cluster's; copy it from a control-plane node"
+          ? "\(directory.kubernetes)/ca.crt is not the cluster's; copy it from a server"
           : "the control plane has not recorded the address \(node.address) yet")
     }
     if let renewal = try renewal(key, kind), renewal <= now {

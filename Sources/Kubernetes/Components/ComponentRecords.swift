@@ -91,7 +91,7 @@ struct ComponentRecords: Codable, Equatable, Sendable {
   /// Reads the file. Without one, everything is made and checked again.
   /// - Throws: if it is unreadable or damaged.
   static func load(_ directory: DataDirectory) throws(Failure) -> ComponentRecords {
-    let loss = "a stopped Kubernetes starts, and the programs are those of the agent's options"
+    let loss = "a stopped Kubernetes starts, and the binaries are those of the agent's options"
     return try directory.record(Self.self, in: path(directory), loss: loss) ?? ComponentRecords()
   }
 

@@ -30,7 +30,7 @@ struct ProgramDirectory: Sendable {
     let missing = wanted.filter { !(found + awaited).contains($0) && $0 != .proxy }.map(\.rawValue)
     guard missing.isEmpty else {
       throw Failure(
-        "\(path) has no \(joinedList(missing, "and")); put the official programs of one release "
+        "\(path) has no \(joinedList(missing, "and")); put the official binaries of one release "
           + "there")
     }
     let releases = await Self.releases(of: found) { component in
@@ -43,7 +43,7 @@ struct ProgramDirectory: Sendable {
       guard other == first else {
         throw Failure(
           "\(path) has \(found[0].rawValue) \(first), but \(component.rawValue) \(other); put the "
-            + "programs of one release there")
+            + "binaries of one release there")
       }
     }
     guard first.minor >= KubernetesRelease.oldestMinor else {

@@ -35,7 +35,7 @@ extension Supervisor {
     do {
       try await settle(startable, report)
     } catch {
-      report(ProgressLine(progress: "go back to the earlier programs"))
+      report(ProgressLine(progress: "go back to the earlier binaries"))
       try await wait { !isInRound }
       use(old, pinned: earlier)
       await settleAfterUndo(startable, report)
@@ -103,7 +103,7 @@ extension Supervisor {
   /// Does not throw, since the command has to report why the upgrade failed.
   private func settleAfterUndo(_ components: [Component], _ report: ProgressHandler) async {
     do { try await settle(components, report) } catch {
-      logger.debug("the earlier programs are not ready either: \(error)")
+      logger.debug("the earlier binaries are not ready either: \(error)")
     }
   }
 }

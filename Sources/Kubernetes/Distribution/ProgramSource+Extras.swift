@@ -13,7 +13,7 @@ extension ProgramSource {
     let name = tools[0].pin.rawValue
     guard !isUnpacked || Self.isFile("\(text)/\(name)") else {
       throw Failure(
-        "the programs came from \(text), which lacks \(name). Put its release "
+        "the binaries came from \(text), which lacks \(name). Put its release "
           + "\(tools[0].version) there")
     }
     let tool = try await offered(tools)
@@ -79,7 +79,7 @@ extension ProgramSource {
   ) async throws -> Tarball {
     guard !isUnpacked else {
       throw Failure(
-        "the programs came from \(text), which has only muster's own plugins. Put the others into "
+        "the binaries came from \(text), which has only muster's own plugins. Put the others into "
           + "/opt/cni/bin on every node")
     }
     let lock = try store.lock()

@@ -64,7 +64,7 @@ package struct ProgramSource: Sendable {
     progress: @escaping FetchProgress.Handler
   ) async throws -> ProgramSet {
     guard choices.isEmpty || !isUnpacked else {
-      throw Failure("--with is for downloads; put those programs into \(text) instead", .usage)
+      throw Failure("--with is for downloads; put those binaries into \(text) instead", .usage)
     }
     // The agent and `muster init` may both be completing a set.
     let lock = isCopy ? try await store.lockInTurn() : try store.lock()
@@ -235,7 +235,7 @@ package struct ProgramSource: Sendable {
       required + (paths["containerd"] == nil ? [] : ProgramSet.runtimeTools)
       + (paths["ptp"] == nil ? [] : ProgramSet.networkPlugins)
     if case let missing = needed.filter({ paths[$0] == nil }), !missing.isEmpty {
-      throw Failure("\(text) lacks \(joinedList(missing, "and")); put all programs there", .usage)
+      throw Failure("\(text) lacks \(joinedList(missing, "and")); put all binaries there", .usage)
     }
     for (place, (name, path)) in paths.sorted(by: { $0.key < $1.key }).enumerated() {
       progress(FetchProgress(name: name, done: place, total: paths.count, bytes: 0))

@@ -183,7 +183,7 @@ package struct ProgramStore: Sendable {
     guard descriptor >= 0 else { throw Failure.system("open", directory.programs) }
     guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
       close(descriptor)
-      throw Failure("another command fetches programs on this machine; wait for it", .timedOut)
+      throw Failure("another command fetches binaries on this machine; wait for it", .timedOut)
     }
     return descriptor
   }

@@ -94,6 +94,6 @@ package struct TarballStore: Sendable {
     }
     guard !has(tarball) else { return }
     let why = reasons.isEmpty ? "" : " (\(Set(reasons).sorted().joined(separator: "; ")))"
-    throw Failure("no control-plane node hands out the archive\(why)")
+    throw Failure("no server hands out the archive\(why)")
   }
 }

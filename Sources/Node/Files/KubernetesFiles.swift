@@ -100,7 +100,7 @@ package struct KubernetesFiles: Sendable {
   ) {
     guard try caPEM()?.key != nil else {
       throw Failure(
-        "\(directory.path) has no certificate authority: run the command on a control-plane node, "
+        "\(directory.path) has no certificate authority: run the command on a server, "
           + "once its agent has started there for the first time")
     }
     let ca = try ca().datastoreCA()

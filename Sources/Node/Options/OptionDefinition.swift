@@ -86,7 +86,7 @@ package struct OptionDefinition: Sendable {
     Self(
       "datastore-api", .text(\.datastoreAPI, "address"),
       "Serve the Kubernetes datastore here, to clients with a certificate; http://127.0.0.1:PORT "
-        + "serves programs of this machine without one", default: "only datastore.sock"),
+        + "serves binaries of this machine without one", default: "only datastore.sock"),
     Self(
       "failure-domain", .text(\.failureDomain, "text"), "Voters are spread over these",
       default: "1"),
@@ -102,14 +102,14 @@ package struct OptionDefinition: Sendable {
   /// What a running agent does beside the membership.
   private static let services: [OptionDefinition] = [
     Self(
-      "kubernetes", .directory(\.kubernetes), "Run Kubernetes from the programs in this directory"),
+      "kubernetes", .directory(\.kubernetes), "Run Kubernetes from the binaries in this directory"),
     Self(
       "label", .list(\.labels, "key=value"), "A label with which the Node registers, repeatable"),
     Self(
       "taint", .list(\.taints, "key=value:effect"), "Likewise a taint, like gpu=true:NoSchedule"),
     Self(
       "pod-range", .text(\.podRange, "range"),
-      "The addresses of a new cluster's pods; two ranges with a comma for dual stack",
+      "The addresses of a new cluster's pods; two CIDRs with a comma for dual stack",
       default: "10.244.0.0/16"),
     Self(
       "service-range", .text(\.serviceRange, "range"), "Likewise, those of its services",

@@ -40,10 +40,11 @@ package enum AnswerRenderer {
   {
     switch format {
     case "pretty": report.outageLine(on: screen) + report.text(on: screen)
+    case "wide": report.outageLine(on: screen) + report.text(on: screen, isWide: true)
     case "short": report.outageLine(on: screen) + report.short
     case "yaml": try StatusAnswer(report).yaml()
     case "json": try StatusAnswer(report).rendered(yaml: false)
-    default: throw unknown(format, "pretty, short, yaml or json")
+    default: throw unknown(format, "pretty, wide, short, yaml or json")
     }
   }
 

@@ -154,7 +154,7 @@ package struct DatastoreSurvey: Sendable {
         .diverged, on: name,
         "the objects on \(name) differ from those on \(others), and no majority has decided",
         fix:
-          "start the control-plane nodes that are down; if none is, see the manual's page Recovery")
+          "start the servers that are down; if none is, see the manual's page Recovery")
     }
     if let file = answer.misplacedFile.map({ escapedForDisplay($0) }) {
       return Problem(
@@ -184,7 +184,7 @@ package struct DatastoreSurvey: Sendable {
       return Problem(
         .lostObjects, on: name,
         "\(name) lost its objects, and no node that has them leads the datastore",
-        fix: "start the control-plane nodes that are down; if all have lost their objects, see the "
+        fix: "start the servers that are down; if all have lost their objects, see the "
           + "manual's page Recovery")
     case (.lostObjects?, _):
       return Problem(

@@ -20,9 +20,9 @@ extension HistoryReader {
     facts.suspicions = log.map { Suspicion.all(state, in: $0) } ?? [:]
     facts.past = try await past(of: state, at: selector)
     let text = try AnswerRenderer.status(StatusReport(facts), format: format, on: screen)
-    guard format == "pretty" else { return text }
+    guard format == "pretty" || format == "wide" else { return text }
     // The header already names the moment.
-    let headerStart = text.firstRange(of: "\nas of index ")
+    let headerStart = text.firstRange(of: "\nas of ")
     return screen.wrapped(header(state)) + text[..<(headerStart?.lowerBound ?? text.endIndex)]
   }
 

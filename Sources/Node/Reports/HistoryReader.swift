@@ -135,8 +135,8 @@ package struct HistoryReader: Sendable {
     guard directory.exists(directory.log + "/data.mdb") else {
       if directory.exists(directory.workerState) {
         throw Failure(
-          "\(directory.path) belongs to a worker, which has no log; run this on a control-plane "
-            + "node, or with a file that was exported there (--file)", .refused)
+          "\(directory.path) belongs to a worker, which has no log; run this on a server, "
+            + "or with a file that was exported there (--file)", .refused)
       }
       if directory.isLogMissing {
         throw Failure(

@@ -72,7 +72,7 @@ struct DNSController: Controller {
       Alert(
         ConditionID("dns-clients", kind: Alert.failover),
         text: "DNS refuses the pod at \(refused), which is outside of the pod-range",
-        fix: "name the range of your network plugin: muster set dns.clients=\(range)"))
+        fix: "name the pod CIDR of your network plugin: muster set dns.clients=\(range)"))
   }
 
   private func ports(_ number: Int) -> [ServicePort] {

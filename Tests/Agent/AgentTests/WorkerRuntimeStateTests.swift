@@ -15,12 +15,12 @@ struct WorkerRuntimeStateTests {
   func readiness() {
     var memory = WorkerRuntimeState(WorkerState(list(index: 5)), at: Instant(seconds: 10))
     #expect(
-      memory.unreadiness(at: Instant(seconds: 11)) == "no control-plane node has answered yet")
+      memory.unreadiness(at: Instant(seconds: 11)) == "no server has answered yet")
     #expect(memory.timeWithoutContact(at: Instant(seconds: 11)) == .seconds(1))
     memory.noteAnswer(at: Instant(seconds: 20))
     #expect(memory.unreadiness(at: Instant(seconds: 110)) == nil)
     #expect(
-      memory.unreadiness(at: Instant(seconds: 111)) == "no control-plane node has answered for 91 s"
+      memory.unreadiness(at: Instant(seconds: 111)) == "no server has answered for 91 s"
     )
   }
 

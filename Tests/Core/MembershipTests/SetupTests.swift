@@ -188,7 +188,7 @@ private struct SetupDice {
       ("secrets.key", "none", "rotate-secrets-key"), ("kubernetes", "1.35", "muster upgrade"),
       ("registry.../x", "https://a", "names no registry"), ("network", "yes", "on, tunnel or off"),
       ("registry.docker.io", "https://a:b@c", "without a password"),
-      ("programs", "1.34.3 amd64 ../x=00", "no list of programs"),
+      ("programs", "1.34.3 amd64 ../x=00", "no list of binaries"),
     ])
   func harmful(key: String, value: String, reason: String) throws {
     var harness = try kubernetes()

@@ -173,7 +173,7 @@ import Testing
       sentence(three, seen([], hasLeader: false)) == "can lose: unknown, no contact to a leader")
     #expect(
       sentence(ClusterBuilder(controlPlane: 1))
-        == "can lose: 0 more nodes · losing n1, the only control-plane node, stops the cluster")
+        == "can lose: 0 more nodes · losing n1, the only server, stops the cluster")
     #expect(
       sentence(ClusterBuilder(controlPlane: 2))
         == "can lose: 0 more nodes · losing n1, the only voter, stops the cluster; its standby n2"

@@ -42,7 +42,7 @@ struct NextStepTests {
 
   @Test("Workers are promoted before more machines are requested")
   func growth() {
-    let end = ": three control-plane nodes make it highly available"
+    let end = ": three servers make it highly available"
     var builder = ClusterBuilder(controlPlane: 1)
     #expect(report(builder).next == "muster add-node, and muster join on two more nodes" + end)
     builder.join(2, .worker)

@@ -162,7 +162,7 @@ struct RecoveryPlanTests {
           - n2 follows and fetches everything from n1
           - the worker follows
           - n3, n4 and n5 are turned away until muster rejoin is run there
-          - open invitations are revoked
+          - open join tokens are revoked
 
         """)
   }

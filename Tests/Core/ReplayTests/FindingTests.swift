@@ -113,7 +113,7 @@ struct FindingTests {
       let words = refusal { try Why(history, question, at: history.head) }?.description ?? ""
       #expect(
         words.contains("ha, leader, endpoints or policy")
-          && words.contains("an invitation by its id: muster token list"), "\(words)")
+          && words.contains("a join token by its id: muster token list"), "\(words)")
     }
     #expect(
       try Why(history, "HA", at: history.head).text == Why(history, "ha", at: history.head).text)

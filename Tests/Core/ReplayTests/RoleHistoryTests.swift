@@ -65,7 +65,7 @@ struct RoleHistoryTests {
     let before = NodeTable(story.states[Int(demoted.index) - 1], now: story.now)
     #expect(before.rows.first { $0.name == "n2" }?.state == .demoting)
     let why = try Why(story.history, "n2", at: demoted.index).text
-    #expect(why.contains("n2 is a worker node") && why.contains("node.demoted"))
+    #expect(why.contains("n2 is a worker") && why.contains("node.demoted"))
     #expect(why.contains("too small"))
   }
 
@@ -131,8 +131,8 @@ struct RoleHistoryTests {
     let silent = try suppose(.promote("n5"), unreachable: ["n5"])
     #expect(silent.refusals == [.nodeUnreachable("n5")] && silent.exitCode == .unreachable)
     for (finding, words) in [
-      (try suppose(.promote("n2")), "nothing: n2 is a control-plane node already, since index 4"),
-      (try suppose(.demote("n5")), "nothing: n5 is a worker node already"),
+      (try suppose(.promote("n2")), "nothing: n2 is a server already"),
+      (try suppose(.demote("n5")), "nothing: n5 is a worker already"),
     ] {
       #expect(finding.exitCode == .success && finding.steps.count == 1, "\(finding.text)")
       #expect(finding.steps.first?.hasPrefix(words) == true, "\(finding.text)")

@@ -81,7 +81,7 @@ extension Program {
         }
         n2.flags = ["--peer", "w1=\(w1.address)"]
         try await n2.start()
-        #expect(n2.log.contains("w1 is a worker, and only control-plane nodes are dialled"))
+        #expect(n2.log.contains("w1 is a worker, and only servers are dialled"))
       }
     }
 

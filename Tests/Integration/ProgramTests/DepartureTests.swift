@@ -41,7 +41,7 @@ extension Program {
           #expect(preview(role).contains("what if w1 becomes a worker?"), "\(role)")
           let promotion = try await node.run("role", leader.name, "control-plane")
           #expect(
-            preview(promotion).contains("what if \(leader.name) becomes a control-plane node?"),
+            preview(promotion).contains("what if \(leader.name) becomes a server?"),
             "\(promotion)")
         }
         // A worker has no log, so the control plane computes the consequences.

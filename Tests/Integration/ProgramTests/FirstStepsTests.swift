@@ -182,7 +182,7 @@ extension Program {
         let joined = try await n2.run(join)
         #expect(
           joined.out == "Contacting cluster at \(n1.address)\nSuccessfully joined the cluster.\n")
-        #expect(joined.err.contains("control-plane node second, at \(n2.address)\n"))
+        #expect(joined.err.contains("server second, at \(n2.address)\n"))
         #expect(joined.err.contains("Kubernetes is starting") && !joined.err.contains("archive"))
         try await n2.readyComponents()
         #expect(try await n2.status().nodes.map(\.name) == ["first", "second"])

@@ -208,7 +208,7 @@ extension Program {
         let token = try await nodes[0].succeed("token", "list").split(separator: "\n")[1]
         let id = String(token.prefix { $0 != " " })
         let why = try await ask(["why", id])
-        #expect(why.out.contains("n2 joined with invitation \(id)"), "\(why)")
+        #expect(why.out.contains("n2 joined with join token \(id)"), "\(why)")
         let acted = try await ask(["events", "--actor", id])
         #expect(acted.code == 0 && acted.out.contains("node.joined"), "\(acted)")
         #expect(nobody.err.contains("\"token \(id)\""), "\(nobody)")

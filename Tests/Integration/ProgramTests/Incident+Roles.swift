@@ -42,7 +42,7 @@ extension ProgramInTrouble.IncidentTests {
       }
       let status = try await n1.succeed("status")
       #expect(status.contains("high-availability: no\n"))
-      #expect(status.contains("losing n1, the only control-plane node, stops the cluster"))
+      #expect(status.contains("losing n1, the only server, stops the cluster"))
       let advice = Self.advisedCommands(status)
       #expect(advice == workers.map { ["role", $0.name, "control-plane"] }, "\(status)")
       for command in advice {

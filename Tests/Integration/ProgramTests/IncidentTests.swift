@@ -54,7 +54,7 @@ extension ProgramInTrouble {
         #expect(Self.errorLine(early).contains("remove-node n3 --force --reason"), "\(early)")
         let removed = try await n1.succeed(
           "remove-node", "n3", "--force", "--reason", "its disk died")
-        #expect(removed.contains("n3 was removed at index"))
+        #expect(removed.contains("n3 was removed."))
         // The refused join did not spend the token.
         #expect(try await n3.succeed("join", string).hasSuffix("joined the cluster.\n"))
         try await eventually("there are three voters, and no duplicate node") {

@@ -78,9 +78,9 @@ extension Program {
         try await refused(expiring, "expired")
 
         let worker = try await cluster.invitation("--worker")
-        try await refused(worker, "worker nodes only")
+        try await refused(worker, "workers only")
         let control = try await cluster.invitation("--control-plane")
-        try await refused(control, "control-plane nodes only", "--worker")
+        try await refused(control, "servers only", "--worker")
 
         let used = try await cluster.invitation()
         let third = try await sandbox.startNode("n3")
@@ -147,7 +147,7 @@ extension Program {
         for role in ["arbiter", "worker"] {
           let again = try await node.run("join", string, "--\(role)")
           #expect(again.code == 0 && !again.out.contains("This worker"), "\(again)")
-          #expect(again.err.contains("n2 is a control-plane node"), "\(again)")
+          #expect(again.err.contains("n2 is a server"), "\(again)")
           #expect(again.err.contains("muster role n2 \(role)\n"), "\(again)")
         }
         try await cluster.succeed("role", "n2", "worker")

@@ -41,7 +41,7 @@ extension Program {
         let id = try await statusRow("w1", nodes[0]).id
         let result = try await nodes[1].run("role", "w1", "control-plane", "--reason", "growth")
         #expect(
-          result.code == 0 && result.out.contains("w1 is a control-plane node now."), "\(result)")
+          result.code == 0 && result.out.contains("w1 is a server now."), "\(result)")
         try await eventually("it votes, and the cluster is highly available") {
           let status = try await worker.status()
           let own = status.nodes.first { $0.name == "w1" }
@@ -74,7 +74,7 @@ extension Program {
         let caller = try #require(nodes.first { $0.name != name })
         let result = try await caller.run("role", name, "worker")
         #expect(
-          result.code == 0 && result.out.contains("\(name) is a worker node now."), "\(result)")
+          result.code == 0 && result.out.contains("\(name) is a worker now."), "\(result)")
         #expect(result.err.contains("what if \(name) becomes a worker?"), "\(result)")
         let after = try await caller.status()
         #expect(after.leader != name && after.highAvailability)
@@ -97,7 +97,7 @@ extension Program {
         // A worker cannot change its own role.
         for role in ["control-plane", "worker"] {
           let own = try await leader.run("role", name, role)
-          #expect(own.code == 6 && own.err.contains("control-plane node"), "\(own)")
+          #expect(own.code == 6 && own.err.contains("server"), "\(own)")
         }
         #expect(try await leader.stop() == 0)
         try await leader.start()
@@ -165,7 +165,7 @@ extension Program {
       try await withSandbox { sandbox in
         let nodes = try await sandbox.startCluster(3)
         let result = try await nodes[1].run("role", "n2", "worker")
-        #expect(result.code == 0 && result.out.contains("n2 is a worker node now."), "\(result)")
+        #expect(result.code == 0 && result.out.contains("n2 is a worker now."), "\(result)")
         #expect(try await statusRow("n2", nodes[1]).role == "worker")
         #expect(!exists(nodes[1], "kubernetes/ca.key"))
       }
@@ -191,7 +191,7 @@ extension Program {
           })
         let alone = try await sandbox.startNode("n9")
         let last = try await alone.run("role", "n9", "worker")
-        #expect(last.code == 3 && last.err.contains("only control-plane node"), "\(last)")
+        #expect(last.code == 3 && last.err.contains("only server"), "\(last)")
       }
     }
 

@@ -57,7 +57,7 @@ extension NodeChange {
         ])
     case .promotion(let answer):
       return ChangePlan(
-        purpose: "go on as a control-plane node",
+        purpose: "go on as a server",
         preparation: [
           .storeMembership(answer), .createEmptyLog(unlessLog: false), .storeBundle(answer),
         ],

@@ -7,7 +7,7 @@ enum AdmissionMessages {
   static let malformed = APIError("cannot join: the request names no node or no known role", .usage)
 
   static let programsNotFetched = APIError(
-    "cannot join: the cluster's programs were not fetched; repeat the command", code: .programs,
+    "cannot join: the cluster's binaries were not fetched; repeat the command", code: .programs,
     .unreachable)
 
   static let notAppliedYet = APIError(

@@ -62,7 +62,7 @@ enum JoinMessages {
   static func unreachable(_ problems: [String], isWorker: Bool) -> APIError {
     let rule =
       isWorker
-      ? "A worker must reach the control plane" : "Control-plane nodes must reach one another"
+      ? "A worker must reach the control plane" : "Servers must reach one another"
     return APIError(
       "cannot join: \(problems.joined(separator: "; ")). \(rule): open the ports, or give the "
         + "agent that cannot be reached an address that the others can reach (--address, with "
@@ -99,7 +99,7 @@ enum JoinMessages {
 
   static func logNotArrived(_ applied: UInt64, of index: UInt64) -> APIError {
     .timedOut(
-      "this node is a member since index \(index), but the log has not arrived (\(applied) of "
+      "this node is a member, but the log has not arrived (\(applied) of "
         + "\(index) events). It goes on by itself, and the same command again waits for it. To see "
         + "what is wrong: `muster doctor`")
   }
@@ -140,7 +140,7 @@ enum JoinMessages {
   }
 
   static func asking(as role: RequestedRole, _ name: String, at host: Host) -> ProgressLine {
-    ProgressLine(progress: "ask to join as the \(noun(of: role)) \(name), at \(host)")
+    ProgressLine(progress: "ask to join as the \(role.noun) \(name), at \(host)")
   }
 
   static func askingAgain(_ reason: String) -> ProgressLine {
@@ -165,7 +165,7 @@ enum JoinMessages {
     -> ProgressLine
   {
     func title(_ role: RequestedRole) -> String {
-      "\(role == .arbiter ? "an" : "a") \(noun(of: role))"
+      "\(role == .arbiter ? "an" : "a") \(role.noun)"
     }
     return .warning(
       "\(name) is \(title(held)), and a repeated join does not make it \(title(asked)). To change "
@@ -183,9 +183,5 @@ enum JoinMessages {
         and then put its address into
         \(directory.provider)
         """)
-  }
-
-  private static func noun(of role: RequestedRole) -> String {
-    role == .controlPlane ? "control-plane node" : role.rawValue
   }
 }

@@ -34,7 +34,7 @@ enum LeaveMessages {
 
   static func onlyAPIServer(_ name: String, to action: String) -> APIError {
     APIError(
-      "cannot \(action): \(name) has the only API server. Add another control-plane node first: "
+      "cannot \(action): \(name) has the only API server. Add another server first: "
         + "muster add-node", code: .lastApiserver, .dangerous)
   }
 
@@ -61,7 +61,7 @@ enum LeaveMessages {
   // MARK: Progress and results
 
   static let withoutPrograms = ProgressLine(
-    progress: "note: the programs for a Kubernetes of its own have not come; afterwards, see: "
+    progress: "note: the binaries for a Kubernetes of its own have not come; afterwards, see: "
       + "muster status")
   static let givingUp = ProgressLine(
     progress: "give up the cluster: archive the log, make a new identity")

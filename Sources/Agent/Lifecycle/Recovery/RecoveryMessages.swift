@@ -12,7 +12,7 @@ enum RecoveryMessages {
 
   static func notInLog(_ name: String) -> APIError {
     APIError(
-      "cannot recover here: the log of \(name) does not have it as a control-plane node. Run the "
+      "cannot recover here: the log of \(name) does not have it as a server. Run the "
         + "command on another one, or restore a backup", .dangerous)
   }
 

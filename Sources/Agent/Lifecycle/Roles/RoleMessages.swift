@@ -5,7 +5,7 @@ import NodeKit
 /// What `muster role` says.
 enum RoleMessages {
   static func title(of role: RequestedRole) -> String {
-    role == .arbiter ? "an arbiter" : "a \(role.rawValue) node"
+    role == .arbiter ? "an arbiter" : "a \(role.noun)"
   }
 
   // MARK: Refusals and timeouts
@@ -33,7 +33,7 @@ enum RoleMessages {
 
   static func notConnected(_ member: Member, _ problems: [String]) -> APIError {
     APIError(
-      "cannot promote \(member.name): \(problems.joined(separator: "; ")). Control-plane nodes "
+      "cannot promote \(member.name): \(problems.joined(separator: "; ")). Servers "
         + "must reach one another: open the ports and try again; nothing was changed",
       code: .nodeUnreachable, .unreachable)
   }
@@ -41,12 +41,12 @@ enum RoleMessages {
   static func onlyServingAPIServer(_ member: Member) -> APIError {
     APIError(
       "cannot make \(member.name) an arbiter: it has the only API server that serves. Add another "
-        + "control-plane node first: muster add-node", code: .lastApiserver, .dangerous)
+        + "server first: muster add-node", code: .lastApiserver, .dangerous)
   }
 
   static func notServingYet(_ member: Member, as role: NodeRole, _ reason: String) -> APIError {
     .timedOut(
-      "\(member.name) is recorded as a \(role.name) node and does not serve as one yet "
+      "\(member.name) is recorded as a \(role.noun) and does not serve as one yet "
         + "(\(reason)); it goes on by itself as soon as it can, see muster status")
   }
 
@@ -70,9 +70,8 @@ enum RoleMessages {
     ProgressLine(progress: "ask the cluster: \(member.name) \(role.name)")
   }
 
-  static func recorded(_ member: Member, as role: NodeRole, at index: UInt64?) -> ProgressLine {
-    let since = index.map { " since index \($0)" } ?? ""
-    return ProgressLine(progress: "recorded: \(member.name) is a \(role.name) node\(since)")
+  static func recorded(_ member: Member, as role: NodeRole) -> ProgressLine {
+    ProgressLine(progress: "recorded: \(member.name) is a \(role.noun)")
   }
 
   static func takingUp(_ reason: String) -> ProgressLine {
@@ -87,8 +86,7 @@ enum RoleMessages {
   {
     let remark = pending.map { "\nIt does not serve yet: \($0)" } ?? ""
     let state = "\(member.name) is \(title(of: role))"
-    var line = ProgressLine(
-      output: "\(state) already (since index \(member.roleIndex)); nothing was changed.\(remark)")
+    var line = ProgressLine(output: "\(state) already; nothing was changed.\(remark)")
     line.unchanged = state
     return line
   }

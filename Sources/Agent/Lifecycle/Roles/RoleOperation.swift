@@ -80,15 +80,14 @@ package struct RoleOperation: Sendable {
     if !member.isControlPlane { try await setArbiter(change.role == .arbiter, on: member) }
 
     report(RoleMessages.asking(for: member, as: .controlPlane))
-    let index =
-      if change.role == .arbiter {
-        try await DrainOperation(node, change.replica, ignoresBudgets: change.ignoresBudgets).drain(
-          member, within: change.time, report: report
-        ) { try await submit(command, for: change) }
-      } else {
-        try await submit(command, for: change)
-      }
-    try await waitUntilServing(change, since: index)
+    if change.role == .arbiter {
+      try await DrainOperation(node, change.replica, ignoresBudgets: change.ignoresBudgets).drain(
+        member, within: change.time, report: report
+      ) { try await submit(command, for: change) }
+    } else {
+      try await submit(command, for: change)
+    }
+    try await waitUntilServing(change)
     if change.role == .arbiter { try await waitUntilRecorded(change, asArbiter: true) }
   }
 
@@ -140,10 +139,10 @@ package struct RoleOperation: Sendable {
     try await Handover(node, change.replica).require(
       of: member, within: change.time, report: report)
     report(RoleMessages.asking(for: member, as: .worker))
-    let index = try await DrainOperation(node, change.replica).withdraw(member) {
+    try await DrainOperation(node, change.replica).withdraw(member) {
       try await submit(.init(target: member.id.description, role: .worker), for: change)
     }
-    try await waitUntilServing(change, since: index)
+    try await waitUntilServing(change)
   }
 
   // MARK: Arbiters
@@ -191,15 +190,12 @@ package struct RoleOperation: Sendable {
   // MARK: The request, and what follows
 
   /// Asks the leader, and repeats the request with the same id while its outcome is unknown.
-  /// - Returns: the index of the event that gave the role, if it is known.
-  private func submit(_ command: Command.ChangeRole, for change: Change) async throws -> UInt64? {
+  private func submit(_ command: Command.ChangeRole, for change: Change) async throws {
     let request = Request(
       id: change.id, command: .changeRole(command), actor: change.actor, reason: change.reason,
       origin: node.file.nodeID)
     while true {
-      guard let outcome = await outcome(of: request, for: change) else {
-        return node.file.roleIndex
-      }
+      guard let outcome = await outcome(of: request, for: change) else { return }
       guard outcome.isDecided || change.time.hasEnded || Task.isCancelled else {
         try await node.pause(.milliseconds(100))
         continue
@@ -208,7 +204,7 @@ package struct RoleOperation: Sendable {
       if change.replica.isRunning {
         await change.replica.waitForEvent(after: index - 1, timeout: .seconds(1))
       }
-      return index
+      return
     }
   }
 
@@ -229,9 +225,9 @@ package struct RoleOperation: Sendable {
     }
   }
 
-  private func waitUntilServing(_ change: Change, since index: UInt64?) async throws {
+  private func waitUntilServing(_ change: Change) async throws {
     let role = change.role.recorded
-    report(RoleMessages.recorded(change.member, as: role, at: index))
+    report(RoleMessages.recorded(change.member, as: role))
     var reported = ""
     while true {
       let pending: String?

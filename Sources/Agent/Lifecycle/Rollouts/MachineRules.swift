@@ -91,7 +91,7 @@ enum MachineRules {
     }
     guard setup.lacksSequel(of: version) else { return .complete }
     let defaults = setup.missingDefaults.map(\.key)
-    let what = defaults.isEmpty ? "the pinned programs" : "the new defaults"
+    let what = defaults.isEmpty ? "the pinned binaries" : "the new defaults"
     if let reason = setup.abortReason(ofChangeTo: defaults + [SettingKey.pins]) {
       throw APIError(
         "all nodes run muster \(version), but the cluster lacks \(what): \(reason). See: muster "

@@ -16,4 +16,7 @@ package enum RequestedRole: String, Sendable {
 
   /// The role in the log.
   package var recorded: NodeRole { self == .worker ? .worker : .controlPlane }
+
+  /// What a sentence calls a node of this role.
+  var noun: String { self == .arbiter ? rawValue : recorded.noun }
 }

@@ -9,7 +9,7 @@ extension ActingAgent: RoleAccess {
     let endpoints = settings.endpoints(for: .controlPlane)
     guard let datastore = endpoints.datastore, let apiserver = endpoints.apiserver else {
       // `endpoints(for:)` always fills in both for this role, so no input leads here.
-      preconditionFailure("a control-plane node has both")
+      preconditionFailure("a server has both")
     }
     return RoleAnswer(
       node: file.node, role: file.role.rawValue, pending: agent.unreadiness,

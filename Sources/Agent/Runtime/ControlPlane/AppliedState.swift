@@ -254,7 +254,7 @@ package final class AppliedState: Sendable {
     }
     if let member, member.role == .controlPlane || member.id != hello.node {
       guard member.role == .controlPlane, member.id == hello.node else {
-        return .refuse(reply: [0], reason: "\(member.name) is not the control-plane node it says")
+        return .refuse(reply: [0], reason: "\(member.name) is not the server it says")
       }
       recordGreeting(hello)
       return .accept(peer: member.id.rawValue)

@@ -176,7 +176,7 @@ package final class ControlPlane: Sendable {
   ) -> Failure {
     Failure(
       "cannot start: the log in \(context.directory.log) ends at index \(last), but this node had "
-        + "acknowledged \(acknowledged), and it knows no other control-plane node that has the "
+        + "acknowledged \(acknowledged), and it knows no other server that has the "
         + "rest. If an old copy was restored, restore a newer one; else see what can be kept with: "
         + "muster repair --data-dir \(context.directory.path)", .damaged)
   }

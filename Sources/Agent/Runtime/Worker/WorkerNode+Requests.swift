@@ -87,7 +87,7 @@ extension WorkerNode: WorkerAccess {
     try Task.checkCancellation()
     let reasons = problems.sorted().joined(separator: "; ")
     throw Failure(
-      "no control-plane node could be asked: \(reasons). This worker goes "
+      "no server could be asked: \(reasons). This worker goes "
         + "on with what it knows; muster doctor here says what is wrong on the way to them",
       .unreachable)
   }

@@ -57,7 +57,7 @@ package final class WorkerNode: HookEndpointsSource {
       context.logger.warning(
         """
         \(recoveryProblem). It is rebuilt from the other files here, which name \
-        \(counted(state.seeds.count, "control-plane node"))
+        \(counted(state.seeds.count, "server"))
         """)
     }
     let noticeHandler = Shared<(@Sendable (ProxyNotice) -> Void)?>(nil)

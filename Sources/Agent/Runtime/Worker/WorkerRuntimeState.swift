@@ -44,10 +44,10 @@ struct WorkerRuntimeState {
 
   /// Returns why the worker is not ready; nil if it is.
   func unreadiness(at now: Instant) -> String? {
-    guard lastContact != nil else { return "no control-plane node has answered yet" }
+    guard lastContact != nil else { return "no server has answered yet" }
     let seconds = timeWithoutContact(at: now).wholeSeconds
     guard .seconds(seconds) > Self.readinessLimit else { return nil }
-    return "no control-plane node has answered for \(seconds) s"
+    return "no server has answered for \(seconds) s"
   }
 
   // MARK: Lists

@@ -171,7 +171,7 @@ extension Routes {
         guard !deadline.hasPassed else {
           throw APIError.timedOut(
             "the change is recorded, but has not reached this node. Repeat the command on another "
-              + "control-plane node")
+              + "server")
         }
       } else if handover.outcome == .underWay, !deadline.hasPassed {
         gracePeriod = Deadline(after: .seconds(5))

@@ -23,7 +23,7 @@ extension Routes {
         else { throw HTTPError(.notFound) }
         let cluster = try await agent.controlPlane("sign").cluster()
         guard cluster.runsKubernetes, let record = cluster.node(member.id)?.record else {
-          throw Failure("no control-plane node runs with --kubernetes; set it there", .refused)
+          throw Failure("no server runs with --kubernetes; set it there", .refused)
         }
         let ca = try KubernetesFiles(agent.directory).ca()
         let addresses = try furtherAddresses(call.query[.addresses], of: member.id, cluster)

@@ -68,7 +68,7 @@ package struct ExportIndex {
     let text =
       if beginning.starts(with: "muster backup".utf8) {
         "is a backup of a whole cluster, and nothing was changed. To go back to it, stop muster on "
-          + "all control-plane nodes, and run on one of them: muster restore FILE"
+          + "all servers, and run on one of them: muster restore FILE"
       } else if beginning.starts(with: "muster-history".utf8) {
         "is an exported history, which has no objects. Use: muster import FILE --seed"
       } else {

@@ -61,7 +61,7 @@ package struct ForeignObjects {
     let pods = AddressRange.list(ranges.pods) ?? []
     if let foreign = podRanges.first(where: { !pods.contains(where: $0.overlaps) }) {
       sentences.append(
-        "a Node in it has pods in \(foreign), but this cluster's range is \(ranges.pods). Load it "
+        "a Node in it has pods in \(foreign), but this cluster's CIDR is \(ranges.pods). Load it "
           + "into a cluster that began with the old one's --cluster-cidr as its RANGE: "
           + "muster init --pod-range RANGE")
     }
@@ -83,11 +83,11 @@ package struct ForeignObjects {
     let list = theirs.isEmpty ? "RANGE" : theirs.map(\.description).joined(separator: ",")
     let cure = "Load it into a cluster that began with: muster init --service-range \(list)"
     if let address = serviceAddress, !ranges.contains(where: { $0[1] == address }) {
-      return "the Service kubernetes in it has \(address), but this cluster's range is \(own). "
+      return "the Service kubernetes in it has \(address), but this cluster's CIDR is \(own). "
         + "Pods will reach neither the API nor DNS. \(cure)"
     }
     return theirs.first { !ranges.contains(where: $0.overlaps) }.map {
-      "it has Services in \($0), but this cluster's range is \(own). \(cure)"
+      "it has Services in \($0), but this cluster's CIDR is \(own). \(cure)"
     }
   }
 

@@ -111,7 +111,7 @@ extension RolloutPlan {
       changes.allSatisfy { $0.key.hasPrefix("secrets.") }
         ? "the change of the key for Secrets"
         : "the change of \(joinedList(changes.map { escapedForDisplay($0.key) }, "and"))"
-    case .upgrade where components.isEmpty: "the check of the pinned programs"
+    case .upgrade where components.isEmpty: "the check of the pinned binaries"
     case .upgrade: "the upgrade to \(escapedForDisplay(directory))"
     case .restart:
       components == Component.rolloutOrder

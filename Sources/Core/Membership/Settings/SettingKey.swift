@@ -69,7 +69,7 @@ package enum SettingKey {
   // MARK: Rules
 
   static func noRange(_ text: String) -> String {
-    "\(quoted(text)) is no range like 10.96.0.0/16, or 10.96.0.0/16,fd00:10:96::/112"
+    "\(quoted(text)) is no CIDR like 10.96.0.0/16, or 10.96.0.0/16,fd00:10:96::/112"
   }
 
   /// Returns why no rollout can have a setting; nil if one can.

@@ -55,7 +55,7 @@ package struct SettingTable: Sendable {
     help: "the addresses that another network plugin gives to pods", page: "Tasks/AddOns.md")
   package let storage = SettingRow(
     "hostpath-storage", .onOff, default: "on",
-    help: "whether claims get directories on the nodes as volumes", page: "Tasks/Volumes.md")
+    help: "whether PVCs get directories on the nodes as volumes", page: "Tasks/Volumes.md")
   package let ingress = SettingRow(
     "ingress", .onOff, default: "off", help: "whether Traefik serves Ingresses",
     page: "Tasks/Ingress.md")
@@ -107,13 +107,13 @@ package struct SettingTable: Sendable {
     help: "further names in the API servers' certificates")
   package let apiAddress = SettingRow(
     "api-address", .address, restarts: [.apiserver],
-    help: "the floating address of the API", page: "Tasks/Access.md")
+    help: "the virtual IP of the API", page: "Tasks/Access.md")
   package let loadBalancer = SettingRow(
     "load-balancer", .onOff, default: "on",
     help: "whether Services of the type LoadBalancer get addresses",
     page: "Tasks/LoadBalancers.md")
   package let pool = SettingRow(
-    "load-balancer-pool", .pool, help: "the floating addresses for Services",
+    "load-balancer-pool", .pool, help: "the virtual IPs for Services",
     page: "Tasks/LoadBalancers.md")
 
   // MARK: Safety
@@ -123,7 +123,7 @@ package struct SettingTable: Sendable {
     help: "whether traffic and pods move off a machine that is down", page: "Concepts/Failover.md")
   package let dedicatedServers = SettingRow(
     "dedicated-servers", .onOff, default: "off",
-    help: "whether a taint keeps new pods off the control-plane nodes", page: "Tasks/Nodes.md")
+    help: "whether a taint keeps new pods off the servers", page: "Tasks/Nodes.md")
   package let probes = SettingRow(
     "probes", .onOff, default: "on", restarts: [.kubelet],
     help: "whether nodes try what a pod does, and adapt the network to it",
@@ -186,11 +186,11 @@ package struct SettingTable: Sendable {
     help: "the addresses of Services")
   package let programs = SettingRow(
     "programs", .programs, setBy: "muster upgrade",
-    help: "the programs that nodes get from the cluster, with their digests",
+    help: "the binaries that nodes get from the cluster, with their digests",
     page: "Concepts/Architecture.md")
   package let pins = SettingRow(
     "pins", .text, setBy: "muster upgrade", since: "0.8.0",
-    help: "the last release of muster whose pinned programs the cluster has fetched",
+    help: "the last release of muster whose pinned binaries the cluster has fetched",
     page: "Tasks/UpgradeKubernetes.md")
   package let secretsKey = SettingRow(
     "secrets.key", .secretFile, setBy: "muster kubernetes rotate-secrets-key",

@@ -197,7 +197,7 @@ extension SettingType<[String]> {
 
 extension SettingType<[AddressRange]> {
   static var ranges: Self {
-    let syntax = SettingSyntax(summary: "one or two ranges", normalized: compactList) { _, value in
+    let syntax = SettingSyntax(summary: "one or two CIDRs", normalized: compactList) { _, value in
       AddressRange.list(value) == nil ? SettingKey.noRange(value) : nil
     }
     return Self(syntax: syntax) { $0.flatMap(AddressRange.list) ?? [] }
@@ -205,7 +205,7 @@ extension SettingType<[AddressRange]> {
 
   /// Any number of ranges.
   static var networks: Self {
-    let syntax = SettingSyntax(summary: "a list of ranges", normalized: compactList) { key, value in
+    let syntax = SettingSyntax(summary: "a list of CIDRs", normalized: compactList) { key, value in
       let parts = value.split(separator: ",", omittingEmptySubsequences: false)
       return parts.allSatisfy { AddressRange($0) != nil }
         ? nil : "\(key) is a list like 192.168.1.0/24,10.8.0.5/32, not \(quoted(value))"
@@ -216,8 +216,8 @@ extension SettingType<[AddressRange]> {
 
 extension SettingType<ProgramSet?> {
   static var programs: Self {
-    let syntax = SettingSyntax(summary: "a list of programs") { _, value in
-      ProgramSet(value) == nil ? "that is no list of programs" : nil
+    let syntax = SettingSyntax(summary: "a list of binaries") { _, value in
+      ProgramSet(value) == nil ? "that is no list of binaries" : nil
     }
     return Self(syntax: syntax) { $0.flatMap(ProgramSet.init) }
   }

@@ -206,7 +206,7 @@ extension KubernetesSetup {
       return "\(change.key) stays \(self[change.key] ?? "as it is"): pods and services have their "
         + "addresses from it. A new cluster takes it from the agent's option --\(change.key)"
     case SettingKey.programs, SettingKey.pins:
-      return plan.task == .upgrade ? nil : "the programs change by: muster upgrade VERSION"
+      return plan.task == .upgrade ? nil : "the binaries change by: muster upgrade VERSION"
     case SettingKey.ownEncryption where change.value == nil:
       return "without that file, encrypted Secrets could not be read. Set one that has the old "
         + "keys behind the provider identity"

@@ -166,7 +166,7 @@ package struct MachineFencer: NodeOperation {
       + (claims.isEmpty ? "" : ", but for those of \(shortList(claims)), whose data is only there")
       + ". When \(hasDeadDisk ? "its disk works" : "it is switched on") again, it comes back by "
       + "itself.\n"
-      + (claims.isEmpty ? "" : "For which of those claims muster restores, see: muster status\n")
+      + (claims.isEmpty ? "" : "For which of those PVCs muster restores, see: muster status\n")
   }
 
   /// Looks for a machine until it has been silent for long enough, and returns for how long.
@@ -196,7 +196,7 @@ package struct MachineFencer: NodeOperation {
       }
       if suffices, silence >= OutageJudge.downAfter { return silence }
       guard !deadline.hasPassed else {
-        throw Failure("not all control-plane nodes answer. See: muster status", .timedOut)
+        throw Failure("not all servers answer. See: muster status", .timedOut)
       }
       try await Task.sleep(for: .milliseconds(500))
     }

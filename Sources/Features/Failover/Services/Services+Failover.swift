@@ -26,7 +26,7 @@ extension Services {
         log: node, isLeading: isLeading, signs: memory.signs, isUnready: observation.isUnready,
         survey: fencer.survey,
         foundMissing: { name in
-          logger.notice("\(name) is missing: no control-plane node reaches it")
+          logger.notice("\(name) is missing: no server reaches it")
           memory.newlyMissing.raise()
         }, record: recorder(of: "that a node is down"), clock: clock),
       AddressAssigner(

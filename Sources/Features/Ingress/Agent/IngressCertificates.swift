@@ -109,7 +109,7 @@ package struct IngressCertificates: FeatureOperation {
       // 60: its certificate is not trusted.
       let advice =
         answer.code == 60
-        ? "Name its CA with acme.ca=FILE" : "All control-plane nodes must reach it"
+        ? "Name its CA with acme.ca=FILE" : "All servers must reach it"
       throw Failure(
         "\(address) does not answer "
           + "(\(escapedForDisplay(String(answer.errors.prefix { $0 != "\n" })))). \(advice)",

@@ -19,7 +19,7 @@ extension NodeNetwork {
     var missing = Set(packages.filter { LocalMachine.find($0.key) == nil }.values)
     if try await !plugins.areAvailable() { missing.insert(.networkPlugins) }
     guard missing.isEmpty else {
-      return "programs for the pods' network are missing. Run: "
+      return "binaries for the pods' network are missing. Run: "
         + PackageInstaller.current.command(installing: missing)
     }
     guard !exists(in: directory), try LocalMachine.device(NetworkLayout.device) == nil else {

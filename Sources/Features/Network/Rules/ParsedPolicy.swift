@@ -132,7 +132,7 @@ struct ParsedPolicy: Equatable, Sendable {
     let texts = [block.cidr] + block.except
     let ranges = texts.compactMap { AddressRange($0) }
     if let wrong = texts.first(where: { AddressRange($0) == nil }) {
-      faults.append("\(quoted(wrong)) is no range like 10.1.0.0/16")
+      faults.append("\(quoted(wrong)) is no CIDR like 10.1.0.0/16")
       return nil
     }
     return Block(range: ranges[0], exceptions: Array(ranges.dropFirst()))

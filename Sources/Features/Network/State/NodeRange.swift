@@ -85,7 +85,7 @@ extension KubernetesSetup {
   func assignment(for request: NodeRange, in cluster: Cluster) throws(Refusal) -> NodeRange {
     if let why = cluster.inactiveReason(request.node) { throw .requestInvalid(why) }
     guard let ranges = podRanges, request.host != nil, AddressRange(request.address) != nil else {
-      throw .requestInvalid("the cluster has no range of pods, or the node names no address")
+      throw .requestInvalid("the cluster has no pod CIDR, or the node names no address")
     }
     let freed = nodeRanges.filter { $1.value.address.isEmpty }
       .sorted { ($0.value.index, $0.key) < ($1.value.index, $1.key) }
@@ -103,7 +103,7 @@ extension KubernetesSetup {
   }
 
   private func usedUp(_ ranges: PodRanges) -> String {
-    "the pods' range \(ranges.whole[0]) has room for \(ranges.count) nodes. Remove one, or begin a "
+    "the pod CIDR \(ranges.whole[0]) has room for \(ranges.count) nodes. Remove one, or begin a "
       + "cluster with a larger --pod-range"
   }
 

@@ -65,7 +65,7 @@ package struct FailedProbe: Codable, Hashable, Sendable {
     case .visitor: "\(from) does not pass visitors on to a LoadBalancer"
     case .kubelet: "\(from) does not reach the kubelet of \(to), so kubectl logs and exec fail"
     case .agent: "\(from) does not reach the agent of \(to), so volumes and rollouts fail"
-    case nil: "the probe \(step) fails from \(from) to \(to)"
+    case nil: "the network check \(step) fails from \(from) to \(to)"
     }
   }
 

@@ -9,7 +9,7 @@ import Projections
 /// `muster init` was interrupted. The components that have theirs run meanwhile.
 struct ProgramCompletionKeeper: Keeper {
   let condition: ConditionID = "all-programs"
-  let duty = "find out which programs this node lacks"
+  let duty = "find out which binaries this node lacks"
   let longestPass = ProgramOptions.longest
   let store: ProgramStore
   /// What commands on this node need to find its data directory.
@@ -46,7 +46,7 @@ struct ProgramCompletionKeeper: Keeper {
         text: "\(node) lacks \(joinedList(missing, "and")): \(failure ?? "they are being fetched")",
         fix: failure == nil
           ? "wait until \(node) has them: muster status"
-          : "on \(node), name a mirror or a directory with the programs: \(command)"))
+          : "on \(node), name a mirror or a directory with the binaries: \(command)"))
     pass.again(after: Self.lookInterval)
   }
 }

@@ -19,7 +19,7 @@ package struct ProgramDistributor: FeatureOperation {
   /// Returns a part of a program for a member, or for a node with an invitation.
   func chunk(for call: any RouteCall<ProgramRequest>) async throws -> [UInt8] {
     let request = try await call.body
-    let cluster = try await agent.controlPlane("hand out programs").cluster()
+    let cluster = try await agent.controlPlane("hand out binaries").cluster()
     let token = request.token.flatMap { cluster.token(secret: Digest(secret: $0))?.token }
     if token?.state(at: .now, recorded: cluster.lastTime) != .active { _ = try call.member }
     return try await LocalMachine.read(directory.programs) { _ in
@@ -43,7 +43,7 @@ package struct ProgramDistributor: FeatureOperation {
       let names = set.names(for: role)
       return try await fetch(names, of: set, from: agent.otherServers, token: nil) { _ in }
     } catch  where set.architecture == ProgramStore.architecture && !Task.isCancelled {
-      logger.info("the programs come from their source, since no node gives them: \(error)")
+      logger.info("the binaries come from their source, since no node gives them: \(error)")
     }
     let source = try ProgramSource(set.source, into: store)
     let fetched = try await source.fetch("\(set.release)", after: set, isCopy: true) { _ in }
@@ -59,7 +59,7 @@ package struct ProgramDistributor: FeatureOperation {
   /// Has this node get the programs of a server, and waits some seconds for that.
   /// - Returns: those that are still missing.
   package func complete() async throws -> [String] {
-    try await catchUp(with: { $0.names(for: .controlPlane) }, as: "the programs of a server") {
+    try await catchUp(with: { $0.names(for: .controlPlane) }, as: "the binaries of a server") {
       _ = try await obtain($0, for: .controlPlane)
     }
   }
@@ -118,7 +118,7 @@ package struct ProgramDistributor: FeatureOperation {
         )
       } catch {
         throw Failure(
-          "this machine needs programs for \(ProgramStore.architecture): \(error). To give it "
+          "this machine needs binaries for \(ProgramStore.architecture): \(error). To give it "
             + "another source: muster init --fetch-only --version \(set.release) --from SOURCE")
       }
     }

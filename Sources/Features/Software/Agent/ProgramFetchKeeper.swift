@@ -9,7 +9,7 @@ import Projections
 /// former arbiter. The node is unhealthy until it has them.
 struct ProgramFetchKeeper: Keeper {
   let condition: ConditionID = "programs"
-  let duty = "find out which programs the cluster runs"
+  let duty = "find out which binaries the cluster runs"
   let longestPass = ProgramOptions.longest
   /// They grow when the log may name other programs.
   let signals: [VersionSignal]
@@ -33,13 +33,13 @@ struct ProgramFetchKeeper: Keeper {
     if missingAlert == nil {
       // The download takes minutes, so this pass only announces it.
       note(
-        "it is fetching the programs", on: node, fix: "wait until \(node) has them: muster status")
+        "it is fetching the binaries", on: node, fix: "wait until \(node) has them: muster status")
     } else if pass.clock.now >= nextFetch {
       do { begin(try await fetch(set)) } catch {
         let command = "muster init\(directoryOption) --version \(set.release) --from SOURCE"
         note(
           "\(error)", on: node,
-          fix: "on \(node), name a mirror or a directory with the programs: \(command)")
+          fix: "on \(node), name a mirror or a directory with the binaries: \(command)")
       }
       nextFetch = pass.clock.now + Self.fetchInterval
     }

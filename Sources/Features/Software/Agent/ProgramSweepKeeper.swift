@@ -9,7 +9,7 @@ import Projections
 /// Deletes the programs of earlier upgrades once nothing uses them.
 struct ProgramSweepKeeper: Keeper {
   let condition: ConditionID = "old-programs"
-  let duty = "delete the programs of earlier upgrades"
+  let duty = "delete the binaries of earlier upgrades"
   let store: ProgramStore
   /// Returns what a leader confirms.
   let settings: @Sendable () async throws -> NodeSettings
@@ -26,7 +26,7 @@ struct ProgramSweepKeeper: Keeper {
       !old.contains(where: { $0.name == recorded.name })
     else { return }
     for set in old where try await store.removeIfUnused(set) {
-      pass.logger.info("the programs \(set.name) are deleted, since nothing uses them")
+      pass.logger.info("the binaries \(set.name) are deleted, since nothing uses them")
     }
   }
 }

@@ -44,7 +44,7 @@ package struct Software: AgentFeature {
       try !store.all.contains(where: { $0.release == set.release })
     {
       lacks.append(
-        MissingArtifact("the programs of Kubernetes") {
+        MissingArtifact("the binaries of Kubernetes") {
           _ = try await ProgramDistributor(agent).path(of: set)
         })
     }
@@ -62,7 +62,7 @@ package struct Software: AgentFeature {
   private func programCompletionKeeper() -> (any Keeper)? {
     // Only a server needs all programs.
     guard agent.settings.hasManagedPrograms, let id = agent.file.nodeID,
-      let node = try? agent.controlPlane("fetch programs")
+      let node = try? agent.controlPlane("fetch binaries")
     else { return nil }
     return ProgramCompletionKeeper(
       store: ProgramStore(agent.directory), directoryOption: agent.directory.option,
@@ -84,7 +84,7 @@ package struct Software: AgentFeature {
       wanted = { try await agent.refreshSettings().programs.flatMap(ProgramSet.init) }
     } else {
       // A node that has departed needs none.
-      guard let node = try? agent.controlPlane("fetch programs") else { return nil }
+      guard let node = try? agent.controlPlane("fetch binaries") else { return nil }
       changes = node.applied
       wanted = { await node.cluster().setup.programs }
     }

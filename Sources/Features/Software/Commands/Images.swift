@@ -151,7 +151,7 @@ extension LocalAgent {
     try directory.requireNode()
     guard try NodeFile.load(directory)?.isArbiter != true else {
       throw Failure(
-        "an arbiter keeps no archives. Type this on another control-plane node", .refused)
+        "an arbiter keeps no archives. Type this on another server", .refused)
     }
     try await follow(RolloutRequest(.check(RolloutPlan(changing: []))))
   }

@@ -8,7 +8,7 @@ import Projections
 struct SourceOption: ParsableArguments {
   @Option(
     help: ArgumentHelp(
-      "A mirror of the projects' servers, or a directory with such a mirror or with the programs.",
+      "A mirror of the projects' servers, or a directory with such a mirror or with the binaries.",
       valueName: "mirror-or-directory"), completion: .directory)
   var from: String?
   @Option(

@@ -14,7 +14,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       After checks and a backup, the nodes have their turns. What does not come up gets its \
       earlier program back, and the upgrade pauses: see muster rollout.
 
-      Kubernetes: after muster init, this node gets the programs as init does, and the others get \
+      Kubernetes: after muster init, this node gets the binaries as init does, and the others get \
       them from it. Otherwise, first unpack them into the same directory on all nodes. For a new \
       minor version, each node is drained.
 
@@ -34,7 +34,7 @@ struct UpgradeCommand: AsyncParsableCommand {
   @OptionGroup var agent: LocalAgent
   @Argument(
     help: ArgumentHelp(
-      "A release of Kubernetes, or the directory with its programs; or muster, or its packages. "
+      "A release of Kubernetes, or the directory with its binaries; or muster, or its packages. "
         + "With --kubernetes, 1.37 is the directory 1.37 beside the one in use.",
       valueName: "target"), completion: .file())
   var targets: [String]
@@ -82,7 +82,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       var source = source
       if release == nil { source.from = plan.directory }
       guard try NodeFile.load(agent.directory)?.role == .controlPlane else {
-        throw Failure("this node is a worker; run the command on a control-plane node", .refused)
+        throw Failure("this node is a worker; run the command on a server", .refused)
       }
       let set = try await source.fetch(release, into: store, after: current)
       if set == current, !options.force, try await runsEverywhere(set) {
@@ -94,7 +94,7 @@ struct UpgradeCommand: AsyncParsableCommand {
     } else if source.from != nil || !source.choices.isEmpty {
       let option = source.from == nil ? "--with" : "--from"
       throw ValidationError(
-        "\(option) is for programs that muster init has fetched; name the directory")
+        "\(option) is for binaries that muster init has fetched; name the directory")
     }
     try await checkAndBackUp(before: plan)
     try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)

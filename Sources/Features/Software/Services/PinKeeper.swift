@@ -64,7 +64,7 @@ struct PinKeeper: Keeper {
     if let failure, pass.clock.now < failure.nextFetch { return nil }
     do { return try await fetch(old) } catch {
       try Task.checkCancellation()
-      pass.logger.notice("the pinned programs cannot be fetched: \(error)")
+      pass.logger.notice("the pinned binaries cannot be fetched: \(error)")
       failure = ("\(error)", pass.clock.now + Self.fetchInterval)
       return nil
     }

@@ -65,7 +65,7 @@ package struct ProgramSet: Hashable, Sendable, CustomStringConvertible {
   }
 
   /// For people, without the digests.
-  package var summary: String { "\(name) (\(digests.count) programs for \(architecture))" }
+  package var summary: String { "\(name) (\(digests.count) binaries for \(architecture))" }
 }
 
 extension RolloutPlan {

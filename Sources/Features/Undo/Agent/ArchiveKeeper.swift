@@ -110,7 +110,7 @@ struct ArchiveKeeper: Keeper {
       memory.report.hasForgotten = !memory.report.isKept
       memory.report.problem =
         member.record.isArbiter
-        ? "an arbiter keeps no history of objects. Type this on another control-plane node"
+        ? "an arbiter keeps no history of objects. Type this on another server"
         : "the cluster keeps no history of objects. To begin: muster set history=on"
           + directory.option
       return

@@ -209,7 +209,7 @@ struct UndoCommand: AsyncParsableCommand {
       throw Failure(
         "nothing was changed: \(name) would start without the data of \(claim) "
           + "(\(why)). If you want "
-          + "that, create a claim of that name first", .refused)
+          + "that, create a PVC of that name first", .refused)
     }
     let text = String(decoding: try JSONText(encoding: edit.object).bytes, as: UTF8.self)
     _ = try await kubectl.run(["replace", "--raw", path + "?dryRun=All", "-f", "-"], input: text)

@@ -114,7 +114,7 @@ package struct VolumeCalls: FeatureOperation {
           try await shape(of: volume.name)
         }
       } catch {
-        logger.notice("the backup of \(volume.claim) does not describe its claim: \(error)")
+        logger.notice("the backup of \(volume.claim) does not describe its PVC: \(error)")
       }
     }
     return shapes

@@ -101,7 +101,7 @@ package struct VolumeQueries: FeatureOperation {
     }
     guard list.volumes.isEmpty, list.deleted.isEmpty, list.notSaved.isEmpty else { return }
     throw Failure(
-      "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
+      "no PVC \(quoted(claim)) has a volume of muster's. See: muster volume list", .usage)
   }
 
   /// The log of a restored cluster lacks the end of the round from which it comes, and knows

@@ -18,7 +18,7 @@ struct BackupCommand: AsyncParsableCommand {
 
       A file has no volumes. It has the members and their history, the objects of Kubernetes, its \
       CA and keys, and this node's configuration. muster restore brings the cluster back from it. \
-      Run it on any control-plane node, while the cluster goes on. The file is read back before it \
+      Run it on any server, while the cluster goes on. The file is read back before it \
       counts.
 
       If no leader confirms that this node has every change, the command saves what the node has, \

@@ -15,7 +15,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
       address if the machine has it. Old kubeconfigs stay valid. Workers come back by themselves, \
       so add --rehearsal to try a backup while the cluster lives.
 
-      From the target of the setting backup.to, or a copy of it, it also brings back the programs \
+      From the target of the setting backup.to, or a copy of it, it also brings back the binaries \
       and the images. Each volume follows from there once a machine with the name of its node has \
       joined. That target and its credentials become the settings of the restored cluster.
 
@@ -37,7 +37,7 @@ struct RestoreCommand: AsyncParsableCommand, TakesAgentOptions {
   var dryRun = false
   @Flag(help: "Restore what is intact in a damaged backup.")
   var acceptLoss = false
-  @Flag(help: "Restore although control-plane nodes of the old cluster still run.")
+  @Flag(help: "Restore although servers of the old cluster still run.")
   var force = false
   @Flag(help: "Only try the backup: write to no target, and keep the pods inside the cluster.")
   var rehearsal = false

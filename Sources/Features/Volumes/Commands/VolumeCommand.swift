@@ -14,7 +14,7 @@ struct VolumeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "volume", abstract: "List, move and restore the volumes of applications.",
     discussion: """
-      A claim is named as NAMESPACE/NAME. To have volumes saved: muster set backup.to=TARGET.
+      A PVC is named as NAMESPACE/NAME. To have volumes saved: muster set backup.to=TARGET.
 
       Examples:
 
@@ -33,7 +33,7 @@ struct VolumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "list", abstract: "List the volumes with their newest backups, and the trash.",
       discussion: """
-        With a claim, it lists all backups that the target has of it, also of a deleted one.
+        With a PVC, it lists all backups that the target has of it, also of a deleted one.
 
         Examples:
 
@@ -43,7 +43,7 @@ struct VolumeCommand: AsyncParsableCommand {
 
     @OptionGroup var agent: LocalAgent
     @OptionGroup var output: OutputOptions
-    @Argument(help: "One claim, like shop/data.")
+    @Argument(help: "One PVC, like shop/data.")
     var claim: String?
 
     func run() async throws {
@@ -58,10 +58,10 @@ struct VolumeCommand: AsyncParsableCommand {
   struct MoveVolumes: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
       commandName: "move", abstract: "Move volumes to another node.",
-      usage: "muster volume move <claim> ... <node>",
+      usage: "muster volume move <pvc> ... <node>",
       discussion: """
         The data is copied while their pods run. Then those are deleted, and start on that node \
-        once it has the rest. The old directory goes to the trash. Name all claims of a pod \
+        once it has the rest. The old directory goes to the trash. Name all PVCs of a pod \
         together: all of them move, or none.
 
         Examples:
@@ -71,7 +71,7 @@ struct VolumeCommand: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @Argument(help: ArgumentHelp("The claims, and then the node.", valueName: "claim"))
+    @Argument(help: ArgumentHelp("The PVCs, and then the node.", valueName: "pvc"))
     var words: [String]
     @Flag(help: "End a move or a restore that is under way. The volume stays as it is.")
     var cancel = false
@@ -86,7 +86,7 @@ struct VolumeCommand: AsyncParsableCommand {
         throw ValidationError("--cancel and --dry-run exclude one another")
       }
       guard cancel || words.count > 1 && words.last?.contains("/") == false else {
-        throw ValidationError("name a claim and a node, like: muster volume move shop/data n2")
+        throw ValidationError("name a PVC and a node, like: muster volume move shop/data n2")
       }
     }
 
@@ -104,9 +104,9 @@ struct VolumeCommand: AsyncParsableCommand {
       discussion: """
         Later writes are lost. The pods are deleted, and start again with the restored data. The \
         directory that it replaces goes to the trash. A volume whose node is fenced or removed \
-        comes back on another one. All claims that are named go back, or none.
+        comes back on another one. All PVCs that are named go back, or none.
 
-        A claim that does not exist is created. With --from, that tries a backup without risk.
+        A PVC that does not exist is created. With --from, that tries a backup without risk.
 
         Examples:
 
@@ -116,11 +116,11 @@ struct VolumeCommand: AsyncParsableCommand {
         """)
 
     @OptionGroup var agent: LocalAgent
-    @Argument(help: ArgumentHelp("Their claims, like shop/data.", valueName: "claim"))
+    @Argument(help: ArgumentHelp("Their PVCs, like shop/data.", valueName: "pvc"))
     var claims: [String]
     @Option(
       help: ArgumentHelp(
-        "Take the backup of that claim or volume; once for each claim.", valueName: "claim"))
+        "Take the backup of that PVC or volume; once for each PVC.", valueName: "pvc"))
     var from: [String] = []
     @OptionGroup var moment: BackupMoment
     @Option(
@@ -133,7 +133,7 @@ struct VolumeCommand: AsyncParsableCommand {
 
     func validate() throws {
       guard from.isEmpty || from.count == claims.count else {
-        throw ValidationError("give --from once for each claim, in the same order")
+        throw ValidationError("give --from once for each PVC, in the same order")
       }
     }
 

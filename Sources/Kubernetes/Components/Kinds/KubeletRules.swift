@@ -194,7 +194,7 @@ final class KubeletRules: ComponentRules {
     }
     let network = supervisor.prerequisites.network
     if supervisor.records.has(.network), network.address == nil {
-      throw Failure("the network of the pods: \(network.problem ?? "this node got no range")")
+      throw Failure("the network of the pods: \(network.problem ?? "this node got no pod CIDR")")
     }
   }
 

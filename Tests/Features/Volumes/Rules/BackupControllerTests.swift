@@ -193,7 +193,7 @@ extension ControllerCase {
     try await bench.settle()
     try await nextRound(after: .seconds(7200))
     let stake = try #require(list()?.clusterStake)
-    #expect(stake.hasPrefix("losing all nodes loses the claims that were made in the last 2 hours"))
+    #expect(stake.hasPrefix("losing all nodes loses the PVCs that were made in the last 2 hours"))
     #expect(list()?.stakes.last == stake && list()?.pretty.contains(stake) == true)
     try await nextRound(after: .seconds(120))
     #expect(saved == ["cluster"] && list()?.clusterStake == nil)

@@ -385,7 +385,7 @@ extension ControllerCase {
     func abandon(_ check: TransferCheck) throws { try check.requireAbandoned(check.volumes[0]) }
     try bench.addVolume("d")
     try bench.addUser("db", of: "c", "d")
-    #expect(try obstacle(["shop/x"], toN1).hasPrefix("no claim"))
+    #expect(try obstacle(["shop/x"], toN1).hasPrefix("no PVC"))
     #expect(try obstacle(["shop/c"], toN1).contains("also needs shop/d"))
     #expect(try obstacle(["shop/c", "shop/d"], toN1) == "")
     try bench.api.edit(Pod.self, "shop/db") { $0.metadata.ownerReferences = [] }

@@ -279,6 +279,6 @@ extension ControllerCase {
       bench.api[KubernetesEvent.self, "shop/pvc-d"]?.message == "muster tries again: no space"
     }
     try await bench.wait(for: "an alert for all nodes") { bench.group.leaderAlerts.count == 1 }
-    #expect(bench.alerts == ["muster cannot make a directory for the claim shop/d on n2: no space"])
+    #expect(bench.alerts == ["muster cannot make a directory for the PVC shop/d on n2: no space"])
   }
 }

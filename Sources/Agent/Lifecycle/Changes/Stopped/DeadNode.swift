@@ -79,7 +79,7 @@ extension ClusterSeeder {
         "warning: the Kubernetes CA of the old cluster was not found (\(problem)), so the agent "
           + "will create a new one. Kubeconfigs, kubelets and API servers that trust the old one "
           + "will refuse this cluster. To keep the old one, first copy kubernetes/ca.crt and "
-          + "kubernetes/ca.key of an old control-plane node to \(target)")
+          + "kubernetes/ca.key of an old server to \(target)")
     }
     if directory.exists(directory.nodeFile) {
       report(
@@ -122,7 +122,7 @@ extension ClusterSeeder {
     guard !missing.isEmpty else { return }
     report(
       "warning: the settings name files that were not found, and Kubernetes does not start "
-        + "without them. Copy the directory kubernetes/files of an old control-plane node to "
+        + "without them. Copy the directory kubernetes/files of an old server to "
         + "\(directory.kubernetes)")
   }
 

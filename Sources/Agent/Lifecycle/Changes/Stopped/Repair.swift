@@ -187,12 +187,12 @@ package struct Repair: Sendable {
     }
     guard examination.intactThrough > 0 else {
       let path = directory.path
-      return "No event can be kept, and there is no other control-plane node to fetch them from. "
+      return "No event can be kept, and there is no other server to fetch them from. "
         + "Restore the log from a backup. Otherwise move \(path) aside. An export or another "
         + "node's data directory can start a new cluster: muster import FILE "
         + "--seed\(directory.option); without either, start the agent."
     }
-    return "There is no other control-plane node to fetch what is missing from. With --yes "
+    return "There is no other server to fetch what is missing from. With --yes "
       + "--keep-prefix \(keptEvents) are kept, and "
       + (missingCount == 0
         ? "no known event is lost." : "\(missingCount) events are lost for good.")

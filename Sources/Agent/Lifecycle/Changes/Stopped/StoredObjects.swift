@@ -73,7 +73,7 @@ package enum StoredObjects {
   }
 
   private static let advice =
-    "If there is no other control-plane node to run the command on, go back to a backup: muster "
+    "If there is no other server to run the command on, go back to a backup: muster "
     + "restore FILE"
 
   /// Reads what a node has, with or without a running agent.

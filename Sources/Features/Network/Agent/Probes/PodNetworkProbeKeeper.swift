@@ -68,7 +68,7 @@ struct PodNetworkProbeKeeper: Keeper {
     do { try await state.ports.keepOpen(hasIPv6: networks.contains(where: \.isIPv6)) } catch {
       closePorts()
       askForRepair()
-      throw Failure("the probes cannot open their port: \(error)", .unreachable)
+      throw Failure("the network checks cannot open their port: \(error)", .unreachable)
     }
     shared.answering.replace(by: networks)
     let peers = state.turns.choose(among: first.order, failing: state.ledger.failingNodes)

@@ -19,7 +19,7 @@ package struct ObjectDecoder: Sendable {
     else {
       throw Failure(
         "that needs kube-apiserver and kubectl in the directory from which muster runs Kubernetes, "
-          + "and this node lacks them. Type it on another control-plane node")
+          + "and this node lacks them. Type it on another server")
     }
     programs = programDirectory
     settings = try StorageSettings(directory)
@@ -36,7 +36,7 @@ package struct ObjectDecoder: Sendable {
     if object.isWithheld { return "its value is \(ObjectChange.reasonsToWithhold)" }
     return canRead(object)
       ? "its value cannot be decoded"
-      : "this node lacks the key with which it is encrypted. Try an older control-plane node"
+      : "this node lacks the key with which it is encrypted. Try an older server"
   }
 
   /// Kubernetes stores CRDs and APIServices as JSON, too, but in a version that it does not serve.

@@ -72,7 +72,7 @@ package struct UndoPlan: Sendable {
     for claim in replaced where claim != root && volume(of: claim) != nil {
       if facts.now[claim]??.metadata.annotations?["muster/restored-from"] != nil { continue }
       missing[claim] =
-        "a new claim has its name, without its data. Delete that with all that uses it, and "
+        "a new PVC has its name, without its data. Delete that with all that uses it, and "
         + "undo again with --at; or for its backups: muster volume list "
         + "\(claim.parts.namespace)/\(claim.parts.name)"
     }
@@ -229,7 +229,7 @@ package struct UndoPlan: Sendable {
       throw Failure(
         "\(key.arguments) is still being deleted, and keeps its data while \(pod) "
           + "runs. Do not delete "
-          + "that pod: its successor may get an empty claim. Scale its application to zero, and "
+          + "that pod: its successor may get an empty PVC. Scale its application to zero, and "
           + "then repeat the command", .timedOut)
     }
     var holders = (facts.now[key]??.metadata.finalizers ?? []).map { "the finalizer \($0)" }
@@ -325,7 +325,7 @@ package struct UndoPlan: Sendable {
       return "its \(address) now belongs to \(usedAddresses[address]?.arguments ?? "")"
     }
     if key.parts.resource == "persistentvolumes", !object.claimUID.isEmpty {
-      return "a volume comes back with its claim, pvc/\(object.message[2][4].text(3))"
+      return "a volume comes back with its PVC, pvc/\(object.message[2][4].text(3))"
     }
     // A StatefulSet that came back without its claims would make empty ones.
     for claim in facts.lostClaims(of: key)
@@ -335,7 +335,7 @@ package struct UndoPlan: Sendable {
         continue
       }
       return "it would start with an empty volume in place of \(claim) (\(reason)). If you want "
-        + "that, create a claim of that name first"
+        + "that, create a PVC of that name first"
     }
     return volume(of: key).flatMap { obstacle(toVolume: $0, of: object) }
   }
@@ -343,7 +343,7 @@ package struct UndoPlan: Sendable {
   /// A claim never comes back without its data.
   private func obstacle(toVolume key: ObjectKey, of claim: StoredObject) -> String? {
     if let present = facts.now[key] {
-      return [claim.uid, ""].contains(present?.claimUID) ? nil : "another claim has its volume"
+      return [claim.uid, ""].contains(present?.claimUID) ? nil : "another PVC has its volume"
     }
     guard let volume = facts.then[key] ?? nil, !volume.isEnding else {
       return "its volume was being deleted before it. Choose an earlier moment with --at"

@@ -128,7 +128,7 @@ struct BackupOperation: FeatureOperation {
       }
     } catch {
       report(
-        ProgressLine(progress: "warning: it is not known whether all claims are saved: \(error)"))
+        ProgressLine(progress: "warning: it is not known whether all PVCs are saved: \(error)"))
       return await VolumeQueries(agent).known
     }
   }

@@ -148,7 +148,7 @@ package struct VolumeSaver: Sendable {
     if let live = parts.first(where: { !$0.volume.mayPause }) {
       try await tryAll(names, copies.remove)
       throw PausedCopy.Obstacle(
-        reason: "it shares a pod with \(live.volume.claim), whose claim says so")
+        reason: "it shares a pod with \(live.volume.claim), whose PVC says so")
     }
     let size = parts.compactMap(\.size).reduce(0, +)
     var copy = PausedCopy(volumes: names, copies: copies, pause: pause)

@@ -71,13 +71,13 @@ struct NewClaims: FeatureOperation {
       guard present == nil else { continue }
       if !plan.isOriginal {
         plans[place].sentence +=
-          "\nnote: the new claim gets backups of its own, which outlast it. For a mere trial: "
+          "\nnote: the new PVC gets backups of its own, which outlast it. For a mere trial: "
           + "muster kubectl annotate -n \(claim.metadata.namespace) pvc/\(claim.metadata.name) "
           + "muster/backup=off"
       } else if plan.shape == nil {
         plans[place].sentence +=
-          "\nwarning: that backup does not describe its claim, so the claim gets the class "
-          + "hostpath, and no labels. To avoid that, first create the claim without its pods"
+          "\nwarning: that backup does not describe its PVC, so the PVC gets the class "
+          + "hostpath, and no labels. To avoid that, first create the PVC without its pods"
       }
     }
     return plans
@@ -98,7 +98,7 @@ struct NewClaims: FeatureOperation {
         guard outcome == .done else { throw Failure("it has changed meanwhile") }
       } catch {
         throw Failure(
-          "the claim \(claim.fullName) cannot be written: \(ChangeFailure(error))", .refused)
+          "the PVC \(claim.fullName) cannot be written: \(ChangeFailure(error))", .refused)
       }
     }
   }

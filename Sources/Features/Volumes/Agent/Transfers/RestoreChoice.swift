@@ -34,7 +34,7 @@ struct RestoreChoice {
       all += try await search.earlierBackups(of: original, besides: own).joined()
       guard !own.isEmpty || !all.isEmpty else {
         throw Failure(
-          "no claim \(quoted(original)) has a volume of muster's, or a backup. "
+          "no PVC \(quoted(original)) has a volume of muster's, or a backup. "
             + "See: muster volume list",
           .refused)
       }
@@ -133,7 +133,7 @@ struct RestoreChoice {
     else { return ["note: it passes over \(count), up to \(newest.time.rfc3339)"] }
     let from = allowed.claim == claim ? "" : " --from \(allowed.volume)"
     return [
-      "warning: it passes over \(count), since the other claims lack those moments. For that of "
+      "warning: it passes over \(count), since the other PVCs lack those moments. For that of "
         + "\(allowed.time.rfc3339) alone: muster volume restore \(claim)\(from) --snapshot "
         + allowed.shortID
     ]
@@ -174,7 +174,7 @@ struct RestoreChoice {
     }
     if let earlier = older.first(where: { $0.volume != backup.volume }) {
       lines.append(
-        "note: an earlier claim of that name had \(earlier.volume). For its backup of "
+        "note: an earlier PVC of that name had \(earlier.volume). For its backup of "
           + "\(earlier.time.rfc3339), add: --snapshot \(earlier.shortID)")
     }
     return lines

@@ -48,7 +48,7 @@ struct SurvivingDirectories {
   }
 
   private static func advice(toBind volume: String) -> String {
-    "To use that instead, create the claim from its manifest after: muster kubectl patch "
+    "To use that instead, create the PVC from its manifest after: muster kubectl patch "
       + #"pv/\#(volume) --patch '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'"#
   }
 }

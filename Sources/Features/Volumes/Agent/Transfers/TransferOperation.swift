@@ -82,7 +82,7 @@ struct TransferOperation: FeatureOperation {
     }
     for line in outcome.arrivals { report(ProgressLine(output: line + ".")) }
     do { try await new.withdraw() } catch {
-      failures.append("The new claims are not deleted: \(error)")
+      failures.append("The new PVCs are not deleted: \(error)")
     }
     failures += await adviceAfterFailedRead(in: transfers, node)
     throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")

@@ -36,8 +36,8 @@ package struct ClusterBackup {
     guard let node = try NodeFile.load(directory) else { throw NotRunning(directory: directory) }
     guard node.role == .controlPlane else {
       throw Failure(
-        "\(node.name) is a worker, and has nothing to back up. Run the command on a control-plane "
-          + "node", .refused)
+        "\(node.name) is a worker, and has nothing to back up. Run the command on a server",
+        .refused)
     }
     let isConfirmed = await Self.confirmEvents(directory)
     let reader = try await HistoryReader.open(directory)
@@ -101,7 +101,7 @@ package struct ClusterBackup {
     if let export, !export.damage.isEmpty || !export.damagedKeys.isEmpty {
       throw Failure(
         "no backup was taken: the datastore's files on this node are damaged. Take it on another "
-          + "control-plane node, or save what is intact: muster datastore export FILE", .damaged)
+          + "server, or save what is intact: muster datastore export FILE", .damaged)
     }
     try await writeAllButObjects(writer)
     if path != "-" {

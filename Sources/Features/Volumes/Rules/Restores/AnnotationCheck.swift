@@ -65,7 +65,7 @@ struct AnnotationCheck {
     }
     guard claim.isOptedOut else { return nil }
     return noEffect(
-      "the claim turns its backups off", fix: kubectl("\(PersistentVolumeClaim.backupAnnotation)-"))
+      "the PVC turns its backups off", fix: kubectl("\(PersistentVolumeClaim.backupAnnotation)-"))
   }
 
   private func alert(about claim: String, _ text: String, fix: String) -> Alert {

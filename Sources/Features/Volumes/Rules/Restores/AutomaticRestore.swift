@@ -182,7 +182,7 @@ package struct AutomaticRestore: Sendable {
       }
     }
     guard Set(volumes.map { setup.newestBackup(of: $0.fullName)?.time }).count == 1 else {
-      throw Obstacle(reason: "the newest backups of its pod's claims are not of one moment")
+      throw Obstacle(reason: "the newest backups of its pod's PVCs are not of one moment")
     }
   }
 
@@ -219,11 +219,11 @@ package struct AutomaticRestore: Sendable {
     guard !check.pods.isEmpty else {
       throw Obstacle(reason: "no pod uses it now, so it is not known where it is needed")
     }
-    let byHand = "or remove \(DurationAnnotation.restoreAfter.key) from the claim"
+    let byHand = "or remove \(DurationAnnotation.restoreAfter.key) from the PVC"
     if let pod = check.pods.first(where: \.writesToMachine) {
       throw Obstacle(
         reason: "the pod \(pod.fullName) also writes to a hostPath of \(member.name)",
-        fix: "give it a claim instead, mount that path read-only, \(byHand)")
+        fix: "give it a PVC instead, mount that path read-only, \(byHand)")
     }
     do { _ = try check.bestTarget(except: member.name) } catch {
       throw Obstacle(
@@ -250,7 +250,7 @@ package struct AutomaticRestore: Sendable {
       }
     }
     return Set(backups.map(\.moment)).count == 1
-      ? nil : "the backups of its pod's claims are not of one moment"
+      ? nil : "the backups of its pod's PVCs are not of one moment"
   }
 
   /// Returns the loss if some backups are older than those that the log names; nil otherwise.

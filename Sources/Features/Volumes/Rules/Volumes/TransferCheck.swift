@@ -36,7 +36,7 @@ package struct TransferCheck: Sendable {
       let own = all.first { $0.claim == claim && $0.metadata.isManaged && !$0.isReleased }
       guard let own, own.spec.path != nil else {
         throw Obstacle(
-          description: "no claim \(quoted(claim)) has a volume of muster's. See: muster volume list"
+          description: "no PVC \(quoted(claim)) has a volume of muster's. See: muster volume list"
         )
       }
       return own
@@ -202,7 +202,7 @@ package struct TransferCheck: Sendable {
       }
       guard let left else { continue }
       return "the pod \(pod.fullName) also needs \(left.claim), which is not on \(name)"
-        + (left.metadata.isManaged ? ": name that claim, too" : "")
+        + (left.metadata.isManaged ? ": name that PVC, too" : "")
     }
     return nil
   }

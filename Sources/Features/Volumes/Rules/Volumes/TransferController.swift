@@ -157,7 +157,7 @@ struct TransferController: Controller {
       guard pass.hasPassed(firstSeen + Self.gatheringLimit) else { return }
       let isWhole = members.count == group.size
       return groupProgress.fail(
-        isWhole ? "a claim was deleted" : "its command did not get to name all claims", &pass)
+        isWhole ? "a PVC was deleted" : "its command did not get to name all PVCs", &pass)
     }
     if groupProgress.offer != nil { return heedScheduler(last, groupProgress, &pass) }
     if groupProgress.stage == .stopping, !arePodsGone(&pass) { return }

@@ -21,7 +21,7 @@ package enum VolumeArrival: Equatable, Sendable {
       let claim = volume.flatMap { claims[$0.claim] }
       guard let volume, let claim, claim.spec.volumeName == name, !claim.metadata.isEnding else {
         self = .claimLost(
-          "the claim of \(name) was deleted meanwhile, so no pod gets that data. See: muster "
+          "the PVC of \(name) was deleted meanwhile, so no pod gets that data. See: muster "
             + "volume list")
         return
       }

@@ -151,7 +151,7 @@ struct VolumeController: Controller {
       return warn(of: claim, "muster makes no volume: \(obstacle)", &pass)
     }
     guard let member = Member.named(claim.selectedNode, in: pass.cluster) else {
-      pass.update(claim, to: "have the claim \(claim.fullName) scheduled anew") {
+      pass.update(claim, to: "have the PVC \(claim.fullName) scheduled anew") {
         $0.metadata.annotations[PersistentVolumeClaim.nodeAnnotation] = nil
       }
       return
@@ -172,7 +172,7 @@ struct VolumeController: Controller {
       [nil, Self.provisioner].contains(classes[claim.spec.storageClassName]?.provisioner)
     else { return nil }
     let reply = pass.ask(
-      "make a directory for the claim \(claim.fullName) on \(member.name)",
+      "make a directory for the PVC \(claim.fullName) on \(member.name)",
       VolumeErrand.makeDirectory(volume: claim.plannedVolume, on: member.id))
     guard case .directory(let path) = reply?.result else { return reply?.failure }
 
@@ -185,7 +185,7 @@ struct VolumeController: Controller {
       return nil
     }
     volume.followLabel(at: path)
-    return pass.change("create a volume for the claim \(claim.fullName)", .write(.create, volume))
+    return pass.change("create a volume for the PVC \(claim.fullName)", .write(.create, volume))
   }
 
   /// Says it once, where `kubectl describe pvc` shows it.
@@ -201,7 +201,7 @@ struct VolumeController: Controller {
     event.type = "Warning"
     event.reason = Self.warningReason
     event.message = String(message.prefix(900))
-    pass.change("record why the claim \(claim.fullName) has no volume", .write(.create, event))
+    pass.change("record why the PVC \(claim.fullName) has no volume", .write(.create, event))
   }
 
   // MARK: Existing volumes

@@ -76,11 +76,11 @@ extension VolumeList {
   private static func clusterStake(in setup: KubernetesSetup, at now: Timestamp) -> String? {
     guard setup.isClusterBackupBehind else { return nil }
     guard let saved = setup.newestBackup(of: SavedData.cluster) else {
-      return "losing all nodes loses all claims, since the cluster has no backup at the target"
+      return "losing all nodes loses all PVCs, since the cluster has no backup at the target"
     }
     let span = Backup(at: saved.time, saved.kind, now: now).span
     return
-      "losing all nodes loses the claims that were made in the last \(span), since the cluster's "
+      "losing all nodes loses the PVCs that were made in the last \(span), since the cluster's "
       + "backup is that old"
   }
 }
@@ -104,7 +104,7 @@ extension VolumeList.Row {
 
   fileprivate func whyUnsaved(in cluster: Cluster) -> String? {
     let setup = cluster.setup
-    if isOptedOut { return "its claim says muster/backup: off" }
+    if isOptedOut { return "its PVC says muster/backup: off" }
     if !setup.takesBackups { return "this cluster is a rehearsal" }
     if state != .ready { return "it is \(state.rawValue)" }
     guard let last = setup.lastRound?.unfinished(volume, on: node) else {

@@ -31,7 +31,7 @@ extension VolumeState {
       return withdrawal
     }
     let warning =
-      isHalfway(group) ? ". Some directories may be replaced: restore the claims again" : ""
+      isHalfway(group) ? ". Some directories may be replaced: restore the PVCs again" : ""
     return TransferStep(
       group: group, from: stage, to: .failed, problem: VolumeEvent.recordable(problem) + warning)
   }
