@@ -26,8 +26,9 @@ struct Lego {
   /// - Parameter acceptsTerms: without this, lego starts its provider, asks about the terms of
   ///   service, and ends before it opens an account.
   func arguments(_ setup: KubernetesSetup, webRoot: String, acceptsTerms: Bool = true) -> [String] {
-    // The delay is for those pods of the ingress that muster's own try has not met.
-    var challenge = ["--http", "--http.webroot=\(webRoot)", "--http.delay=1s"]
+    // The delay is for the pods and the routes that muster's own try has not met. Traefik applies
+    // changes two seconds apart.
+    var challenge = ["--http", "--http.webroot=\(webRoot)", "--http.delay=3s"]
     if let provider = setup[\.acmeDNS] {
       challenge = ["--dns=\(provider)"] + setup[\.acmeResolvers].map { "--dns.resolvers=\($0)" }
     }

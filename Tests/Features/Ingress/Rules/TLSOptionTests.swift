@@ -6,6 +6,46 @@ import Testing
 
 private let options = ["router.tls.options": "shop-family@kubernetescrd"]
 
+/// Returns a route by HTTPS of the class `nginx`. From version 3.7.18 on, Traefik names its options
+/// after its host.
+private func route(on host: String, of ingress: Ingress, options: String, _ fields: JSONValue = [:])
+  -> TraefikRoute
+{
+  let router: JSONValue = [
+    "name": "site-tls@kubernetesingressnginx", "tls": ["options": .string(options)],
+  ]
+  return TraefikRoute(
+    "Host(`\(host)`) && PathPrefix(`/`)", on: "websecure", of: ingress, router.merged(with: fields))
+}
+
+extension ControllerBench {
+  /// Has Traefik list some routes in place of the usual ones of some Ingresses. It also lists a
+  /// dropped route, whose notice shows that muster has read the list.
+  fileprivate static func listing(_ routes: [TraefikRoute], of ingresses: [Ingress]) throws
+    -> ControllerBench
+  {
+    let bench = try ControllerBench(.ingressRoutes)
+    let marker = Ingress("marker", hosts: ["marker.example"])
+    let dropped = TraefikRoute(
+      "Host(`marker.example`)", on: "web", of: marker, ["status": "disabled"])
+    for ingress in ingresses + [marker] { try bench.api.put(ingress) }
+    try bench.addTraefik()
+    bench.listIngressesAsRoutes()
+    let usual = try #require(bench.host.state.currentRoutes)
+    let replaced = Set((ingresses + [marker]).map(\.fullName))
+    bench.host.state.currentRoutes = {
+      try usual().filter { !replaced.contains($0.ingress ?? "") } + routes + [dropped]
+    }
+    return bench
+  }
+
+  fileprivate func waitForReading() async throws {
+    start()
+    try await waitForAlert(with: "shop/marker")
+    try await settle()
+  }
+}
+
 /// `test_ingress_reasons` tries the same on the real Traefik.
 @Suite("Hosts with client certificates") struct TLSOptionTests {
   @Test("Options that Traefik lacks close their site, by a denial without them")
@@ -65,5 +105,30 @@ private let options = ["router.tls.options": "shop-family@kubernetescrd"]
     #expect(copies.map(\.entryPoints) == [entryPoints] && !copies.contains(where: \.isSolver))
     bench.api.remove(Ingress.self, "shop/solver")
     try await bench.wait(for: "its end") { try bench.ownRoutes("solver").isEmpty }
+  }
+
+  @Test(
+    "During an order, the challenge has a route by HTTPS with the options of its host",
+    arguments: [
+      ("b.io", ["b.io"], ["b.io@kubernetesingressnginx"]),
+      ("*.io", ["*.io"], ["*.io@kubernetesingressnginx"]),
+      ("b.io", ["shop-family@kubernetescrd"], ["shop-family@kubernetescrd"]),
+      ("b.io", ["default"], []), ("b.io", ["b.io", "default"], []), ("c.io", ["c.io"], []),
+    ] as [(String, [String], [String])])
+  func challenge(host: String, listed: [String], expected: [String]) async throws {
+    let site = Ingress("site", hosts: [host]).forNginx()
+    let bench = try ControllerBench.listing(
+      listed.map { route(on: host, of: site, options: $0) }, of: [site])
+    for ingress in ChallengeRoute.ingresses(for: ["b.io"]) { try bench.api.put(ingress) }
+    try await bench.waitForReading()
+    func routes() throws -> [Ingress] {
+      try bench.ownRoutes("acme").filter { $0[router: "tls.options"] != nil }
+    }
+    #expect(try routes().compactMap { $0[router: "tls.options"] } == expected)
+    for added in try routes() {
+      #expect(added.spec.rules.map(\.host) == ["b.io"] && added.entryPoints == ["websecure"])
+    }
+    bench.api.remove(Ingress.self, "kube-system/muster-acme")
+    try await bench.wait(for: "its end") { try routes().isEmpty }
   }
 }

@@ -27,13 +27,16 @@ package struct TraefikRoute: Equatable, Sendable {
   /// The name of its TLS options, without their provider. It is empty for the default ones, and nil
   /// for a route without TLS.
   package let tlsOptions: String?
+  /// The same with their provider, as any route can name them; nil for the default ones.
+  package let qualifiedTLSOptions: String?
   /// False if Traefik has dropped it. An enabled route can have errors, too.
   package let isEnabled: Bool
   package let errors: [String]
 
   /// Reads an element of `/api/http/routers`.
   package init(_ router: JSONValue) {
-    name = router["name"].text
+    let name = router["name"].text
+    self.name = name
     ingress = Self.ingress(in: router["observability"]["metadata"]["ingress"])
     entryPoints = router["entryPoints"].elements.map(\.text)
     rule = router["rule"].text
@@ -41,8 +44,11 @@ package struct TraefikRoute: Equatable, Sendable {
     priority = if case .number(let number) = router["priority"] { number } else { nil }
     service = router["service"].text
     middlewares = router["middlewares"].elements.map(\.text)
-    let options = String(router["tls"]["options"].text.prefix { $0 != "@" })
+    let written = router["tls"]["options"].text
+    let options = String(written.prefix { $0 != "@" })
+    let provider = (written.contains("@") ? written : name).drop { $0 != "@" }
     tlsOptions = router["tls"] == .null ? nil : options == "default" ? "" : options
+    qualifiedTLSOptions = ["", "default"].contains(options) ? nil : "\(options)\(provider)"
     isEnabled = router["status"] != "disabled"
     errors = router["error"].elements.map { withoutPasswords($0.text) }
   }

@@ -35,9 +35,9 @@ struct IngressRouteController: Controller {
     // A denial must not go because a list is not known.
     guard pass.isComplete else { return }
     let redirects = HostRedirects(survey)
-    let isWritten = keep(
-      added.ingresses + redirects.ingresses, added.ingressRoutes, beside: ingressRoutes, survey,
-      &pass)
+    let routes =
+      added.ingresses + redirects.ingresses + ChallengeRoute.ingressesWithTLSOptions(survey)
+    let isWritten = keep(routes, added.ingressRoutes, beside: ingressRoutes, survey, &pass)
     if let map {
       let hasFile = redirects.keepFile(in: map, &pass)
       InheritedRedirects(survey, map).handOver(isSettled: isWritten && hasFile, &pass)

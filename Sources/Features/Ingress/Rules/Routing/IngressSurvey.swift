@@ -38,6 +38,11 @@ struct IngressSurvey {
     proxies = TrustedProxies(flags)
   }
 
+  /// The routes that Traefik lists, without those of muster's Ingresses and of deleted ones.
+  var listedRoutesOfUsers: [TraefikRoute] {
+    (traefik.latest ?? []).filter { $0.ingress.map { all[$0]?.isOwnRoute == false } ?? true }
+  }
+
   /// Notes the worst problem of each Ingress, and raises the alerts about other objects.
   mutating func examineAll(_ pass: inout ControllerPass) {
     for ingress in ingresses {
