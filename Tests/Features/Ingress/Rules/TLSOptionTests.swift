@@ -131,4 +131,18 @@ extension ControllerBench {
     bench.api.remove(Ingress.self, "kube-system/muster-acme")
     try await bench.wait(for: "its end") { try routes().isEmpty }
   }
+
+  @Test(
+    "Options with the name of their host are no proof of client certificates",
+    arguments: [true, false])
+  func optionsOfHost(asksForCertificates: Bool) async throws {
+    let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-tls-secret": "shop/clients"])
+    let middleware: JSONValue =
+      asksForCertificates ? "vault-tls-pass-certificate-to-upstream" : "vault-tls-retry"
+    let listed = route(on: "b.io", of: vault, options: "b.io", ["middlewares": [middleware]])
+    let bench = try ControllerBench.listing([listed], of: [vault])
+    try await bench.waitForReading()
+    #expect(try bench.ownRoutes("deny").isEmpty == asksForCertificates)
+    #expect(bench.alerts.contains { $0.contains("shop/vault") } == !asksForCertificates)
+  }
 }

@@ -80,10 +80,12 @@ struct TraefikVerdict {
         fix: "give all routes of that host the same TLS options, as in one Ingress")
     }
     guard provider == .nginx, ingress.hasOwnNginxRoutes else { return nil }
-    if ingress.hasTLSOptions(with: .nginx), routes.allSatisfy({ $0.tlsOptions?.isEmpty != false }) {
+    if ingress.hasTLSOptions(with: .nginx),
+      !routes.contains(where: { Self.asksForCertificates($0, of: ingress) })
+    {
       return ProtectionGap(
         reason: "it has no route with its client certificates\(words(about: ingress, &pass))",
-        fix: "create its auth-tls-secret, or correct it: \(edit)")
+        fix: "create its auth-tls-secret with the key ca.crt, or correct it: \(edit)")
     }
     let open = ingress[nginx: "auth-type"] == nil ? [] : routes.filter(Self.lacksPassword)
     guard !open.isEmpty else { return nil }
@@ -115,6 +117,14 @@ struct TraefikVerdict {
       if let error = errors.first(where: { $0.contains("default TLS options") }) { return error }
     }
     return nil
+  }
+
+  /// From version 3.7.18 on, the provider for nginx gives each host options with the host's name.
+  /// Only a middleware then shows whether they ask for client certificates.
+  private static func asksForCertificates(_ route: TraefikRoute, of ingress: Ingress) -> Bool {
+    guard let options = route.tlsOptions, !options.isEmpty else { return false }
+    return !ingress.spec.rules.contains { $0.host == options }
+      || route.middlewares.contains { $0.contains("-pass-certificate-to-upstream") }
   }
 
   /// The provider for nginx names the middlewares that it makes after their purposes.
