@@ -5,6 +5,8 @@ import Testing
 @testable import Rules
 
 private let options = ["router.tls.options": "shop-family@kubernetescrd"]
+private let conflict: JSONValue =
+  "router's TLSOptions configuration is conflicting, default TLS options will be used instead"
 
 /// Returns a route by HTTPS of the class `nginx`. From version 3.7.18 on, Traefik names its options
 /// after its host.
@@ -144,5 +146,14 @@ extension ControllerBench {
     try await bench.waitForReading()
     #expect(try bench.ownRoutes("deny").isEmpty == asksForCertificates)
     #expect(bench.alerts.contains { $0.contains("shop/vault") } == !asksForCertificates)
+  }
+
+  @Test("The default TLS options are no problem of an Ingress that has asked for no others")
+  func harmlessConflict() async throws {
+    let office = Ingress("office", hosts: ["b.io"]).forNginx(["auth-url": "http://login"])
+    let listed = route(on: "b.io", of: office, options: "b.io", ["error": [conflict]])
+    let bench = try ControllerBench.listing([listed], of: [office])
+    try await bench.waitForReading()
+    #expect(!bench.alerts.contains { $0.contains("shop/office") })
   }
 }

@@ -61,6 +61,10 @@ package struct TraefikRoute: Equatable, Sendable {
   /// Whether Traefik has dropped it because its TLS options do not exist.
   package var lacksTLSOptions: Bool { errors.contains { $0.contains("unknown TLS options") } }
 
+  /// Traefik's complaint that the routes of its host differ in their TLS options, so that it uses
+  /// the default ones.
+  package var tlsConflict: String? { errors.first { $0.contains("default TLS options") } }
+
   /// Returns the arguments of the conditions that have one of some names, and are not negated.
   package func arguments(of names: String...) -> [String] {
     conditions.filter { !$0.isNegated && names.contains($0.name) }.map(\.argument)

@@ -36,7 +36,12 @@ struct TraefikVerdict {
     guard !paths.isEmpty else { return nil }
     let working = routes.filter { !$0.service.hasPrefix(Self.errorService) }
     let missing = paths.first { path in !working.contains(where: path.isMentioned(by:)) }
-    let faulty = routes.first { !$0.isEnabled } ?? routes.first { !$0.errors.isEmpty }
+    // The default TLS options cost an Ingress nothing unless it has asked for others. A denial
+    // causes that conflict on a host of the class nginx.
+    let flawed = routes.filter { route in
+      route.errors.contains { $0 != route.tlsConflict || ingress.hasTLSOptions(with: provider) }
+    }
+    let faulty = routes.first { !$0.isEnabled } ?? flawed.first
     guard missing != nil || faulty != nil else { return nil }
     let log = errors(&pass)
     let words = faulty.map { Self.words(about: $0, log) } ?? log.ingresses[ingress.fullName]
@@ -113,8 +118,7 @@ struct TraefikVerdict {
       // The denial that closes a host of the class nginx is a conflict by itself.
       let ofUsers = listed.filter { $0.ingress.map { all[$0]?.isOwnRoute == false } ?? true }
       guard Set(ofUsers.compactMap(\.tlsOptions)).count > 1 else { continue }
-      let errors = listed.flatMap(\.errors)
-      if let error = errors.first(where: { $0.contains("default TLS options") }) { return error }
+      if let error = listed.compactMap(\.tlsConflict).first { return error }
     }
     return nil
   }
