@@ -1,5 +1,7 @@
 import Basics
 import FakeKubernetes
+import Kubernetes
+import Projections
 import Testing
 
 @testable import Rules
@@ -155,5 +157,23 @@ extension ControllerBench {
     let bench = try ControllerBench.listing([listed], of: [office])
     try await bench.waitForReading()
     #expect(!bench.alerts.contains { $0.contains("shop/office") })
+  }
+
+  @Test("An IngressRoute that has lost its TLS options fails health")
+  func openIngressRoute() async throws {
+    func listed(_ name: String, options: JSONValue) -> TraefikRoute {
+      TraefikRoute(
+        "Host(`b.io`) && PathPrefix(`/\(name)`)", on: "websecure",
+        [
+          "name": .string("shop-\(name)@kubernetescrd"), "tls": ["options": options],
+          "error": [conflict],
+        ])
+    }
+    let routes = [listed("vault", options: "shop-family"), listed("open", options: "default")]
+    let bench = try ControllerBench.listing(routes, of: [])
+    bench.start()
+    try await bench.waitForAlert(with: "shop-vault", "is served without its client certificates")
+    let failing = bench.group.alerts.filter { $0.kind == Alert.kubernetes }
+    #expect(failing.map(\.subject) == ["shop-vault@kubernetescrd"])
   }
 }

@@ -65,6 +65,12 @@ package struct TraefikRoute: Equatable, Sendable {
   /// the default ones.
   package var tlsConflict: String? { errors.first { $0.contains("default TLS options") } }
 
+  /// Whether it comes from an IngressRoute with TLS options, and is served without those.
+  package var isIngressRouteWithLostOptions: Bool {
+    name.hasSuffix("@kubernetescrd") && isEnabled && qualifiedTLSOptions != nil
+      && tlsConflict != nil
+  }
+
   /// Returns the arguments of the conditions that have one of some names, and are not negated.
   package func arguments(of names: String...) -> [String] {
     conditions.filter { !$0.isNegated && names.contains($0.name) }.map(\.argument)

@@ -20,7 +20,8 @@ struct TraefikObservation {
   private(set) var latest: [TraefikRoute]?
   /// Those of Ingresses, by their full names.
   private(set) var routes: [String: [TraefikRoute]] = [:]
-  /// The dropped routes of IngressRoutes and Gateways that two readings in a row have shown.
+  /// The dropped routes of IngressRoutes and Gateways that two readings in a row have shown. An
+  /// IngressRoute that has lost its TLS options is among them.
   private(set) var otherDropped: [TraefikRoute] = []
   /// The IngressRoutes whose last change came before the reading.
   private(set) var settledIngressRoutes: [Manifest<Kinds.IngressRoute>] = []
@@ -144,7 +145,8 @@ struct TraefikObservation {
     var rules: Set<String> = []
     // Traefik lists a route once for each entry point.
     let dropped = list.filter {
-      $0.ingress == nil && !$0.isEnabled && rules.insert($0.rule).inserted
+      $0.ingress == nil && (!$0.isEnabled || $0.isIngressRouteWithLostOptions)
+        && rules.insert($0.rule).inserted
     }
     otherDropped = dropped.filter { lastDropped.contains($0.rule) }
     lastDropped = rules

@@ -10,6 +10,8 @@ struct TraefikVerdict {
     let rule: String
     let words: String
     let isProtected: Bool
+    /// Whether Traefik serves it all the same, without its TLS options.
+    var isOpen = false
   }
 
   /// The provider for nginx leads a route there that it cannot build.
@@ -144,20 +146,27 @@ struct TraefikVerdict {
     var dropped = traefik.otherDropped.filter { !$0.name.contains("-muster-keep-") }.map {
       OtherRoute(
         name: $0.name, rule: $0.rule, words: Self.words(about: $0, errors(&pass)),
-        isProtected: !$0.middlewares.isEmpty || $0.tlsOptions?.isEmpty == false)
+        isProtected: !$0.middlewares.isEmpty || $0.tlsOptions?.isEmpty == false,
+        isOpen: $0.isEnabled)
     }
     dropped += unlistedRoutes(&pass)
     dropped = dropped.filter(\.isProtected) + dropped.filter { !$0.isProtected }
     for route in dropped.prefix(Self.otherLimit) {
       let name = escapedForDisplay(route.name, upTo: 200)
+      let effect =
+        route.isOpen ? "is served without its client certificates or TLS options" : "is not served"
+      let fix =
+        route.isOpen
+        ? "give all routes of that host the same TLS options"
+        : "correct the IngressRoute or HTTPRoute that has this rule, or what it names"
       pass.alerts.append(
         Alert(
           route.isProtected
             ? IngressRouteController.protectionCondition : IngressRouteController.condition,
           of: name,
-          text: "the route \(escapedForDisplay(route.rule, upTo: 200)) (\(name)) is not served. "
+          text: "the route \(escapedForDisplay(route.rule, upTo: 200)) (\(name)) \(effect). "
             + "Traefik says: \(escapedForDisplay(route.words, upTo: 500))",
-          fix: "correct the IngressRoute or HTTPRoute that has this rule, or what it names"))
+          fix: fix))
     }
     guard dropped.count > Self.otherLimit else { return }
     pass.alerts.append(
