@@ -121,6 +121,26 @@ extension ControllerCase {
     #expect(bench.orders.count == orders)
   }
 
+  @Test("Health fails for a site that has lost its certificate, and not for one that never had any")
+  func deletedSecret() async throws {
+    let bench = try await certifiedShop()
+    bench.setCA(refusing: "shop.example")
+    try bench.addSite("second", hosts: ["shop.example"])
+    bench.api.remove(KeySecret.self, "shop/shop-tls")
+    try await bench.pass(days: 1)
+    try await bench.waitForAlert(with: "shop/shop-tls is gone")
+    try await bench.waitForAlert(with: "shop/second has no new certificate")
+    let failing = bench.group.alerts.filter { $0.isOne(of: "certificate-end") }
+    #expect(failing.map(\.subject) == ["shop/shop-tls"])
+
+    bench.setCA(refusing: "")
+    try await bench.pass(days: 1)
+    try await bench.wait(for: "the new certificate") {
+      bench.certified("shop/shop-tls") != nil
+        && !bench.alerts.contains { $0.contains("is gone") }
+    }
+  }
+
   @Test("A late window of the CA delays no renewal")
   func lateWindow() async throws {
     let bench = try await certifiedShop()

@@ -68,12 +68,15 @@ struct CertificatePlan {
         record = next
       }
     }
-    guard let issued else { return }
+    // A site that has never had a certificate has lost no visitors.
+    guard issued != nil || !held.isEmpty else { return }
     let state: String
     let isStuck = setup[\.acmeEmail] == nil || problems.count > earlier
-    if pass.hasCome(issued.alarm) {
+    if isStuck, issued == nil {
+      state = "is gone"
+    } else if let issued, pass.hasCome(issued.alarm) {
       state = "\(now < issued.end ? "ends" : "has ended") at \(issued.end.rfc3339)"
-    } else if isStuck, let window = issued.window, pass.hasCome(window.upperBound),
+    } else if isStuck, let issued, let window = issued.window, pass.hasCome(window.upperBound),
       window.upperBound < issued.usualRenewal
     {
       state = "is revoked or due early, as its CA says"
