@@ -290,7 +290,11 @@ extension ControllerBench {
     let protected = TraefikRoute(
       "Host(`b.io`) && PathPrefix(`/`)", on: "web", of: vault,
       ["middlewares": ["shop-vault-rule-0-path-0-basic-auth@kubernetesingressnginx"]])
-    bench.host.state.currentRoutes = { routes.filter { $0.ingress != "shop/vault" } + [protected] }
+    // This one needs no password, since it leads to no application.
+    let redirect = TraefikRoute(
+      "Host(`b.io`) && PathPrefix(`/`)", on: "web", of: vault, ["service": "noop@internal"])
+    let cured = routes.filter { $0.ingress != "shop/vault" } + [protected, redirect]
+    bench.host.state.currentRoutes = { cured }
     try await bench.wait(for: "its end") {
       try bench.alerts.isEmpty && bench.ownRoutes("deny").isEmpty
     }

@@ -136,7 +136,9 @@ struct TraefikVerdict {
   /// The provider for nginx names the middlewares that it makes after their purposes.
   private static func lacksPassword(_ route: TraefikRoute) -> Bool {
     let purposes = ["-basic-auth@", "-digest-auth@", "-from-to-www-redirect@"]
+    // Before version 3.7.6, the redirect to HTTPS is a route that leads to no application.
     return route.isEnabled && !route.service.hasPrefix(errorService)
+      && route.service != "noop@internal"
       && !route.middlewares.contains { name in purposes.contains { name.contains($0) } }
   }
 
