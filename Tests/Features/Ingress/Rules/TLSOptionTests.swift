@@ -137,6 +137,30 @@ extension ControllerBench {
   }
 
   @Test(
+    "A challenge takes no options that its host may not have",
+    arguments: ["its own route is not listed yet", "its wildcard has a conflict"])
+  func doubtfulOptions(reason: String) async throws {
+    let hasConflict = reason.hasSuffix("conflict")
+    let all = Ingress("all", hosts: ["*.io"]).forNginx()
+    let vault = Ingress("vault", hosts: ["b.io"]).with(options)
+    let listed = route(
+      on: "*.io", of: all, options: "*.io", hasConflict ? ["error": [conflict]] : [:])
+    let bench = try ControllerBench.listing([listed], of: hasConflict ? [all] : [all, vault])
+    for ingress in ChallengeRoute.ingresses(for: ["b.io"]) { try bench.api.put(ingress) }
+    try await bench.waitForReading()
+    #expect(try bench.ownRoutes("acme").allSatisfy { $0[router: "tls.options"] == nil })
+  }
+
+  @Test("No denial takes the options from a host whose route Traefik cannot build")
+  func unbuiltRoute() async throws {
+    let vault = Ingress("vault", hosts: ["b.io"]).forNginx(["auth-tls-secret": "shop/clients"])
+    let listed = route(on: "b.io", of: vault, options: "b.io", ["service": "unavailable-service"])
+    let bench = try ControllerBench.listing([listed], of: [vault])
+    try await bench.waitForReading()
+    #expect(try bench.ownRoutes("deny").isEmpty)
+  }
+
+  @Test(
     "Options with the name of their host are no proof of client certificates",
     arguments: [true, false])
   func optionsOfHost(asksForCertificates: Bool) async throws {

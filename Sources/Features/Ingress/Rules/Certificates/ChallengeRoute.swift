@@ -26,7 +26,7 @@ enum ChallengeRoute {
     else { return [] }
     let secure = survey.listedRoutesOfUsers.filter { $0.entryPoints.contains("websecure") }
     return plain.spec.rules.map(\.host).compactMap { host -> Ingress? in
-      guard let options = tlsOptions(of: host, among: secure) else { return nil }
+      guard let options = tlsOptions(of: host, among: secure, survey.tlsHosts) else { return nil }
       var ingress = OwnRoutes.route(
         "\(name)-\(JSONValue.string(host).fingerprint)", for: IngressRouteController.purpose,
         hosts: [host], path, priority: OwnRoutes.highPriority + 2)
@@ -37,11 +37,17 @@ enum ChallengeRoute {
   }
 
   /// Returns nil if Traefik uses the default options for a host, as it does if its routes disagree.
-  private static func tlsOptions(of host: String, among routes: [TraefikRoute]) -> String? {
-    for pattern in [host, HostName.wildcard(above: host)] {
+  private static func tlsOptions(of host: String, among routes: [TraefikRoute], _ hosts: TLSHosts)
+    -> String?
+  {
+    // A host may have a route that Traefik does not list yet. Its wildcard says nothing about that.
+    for pattern in [host, HostName.wildcard(above: host)]
+    where hosts.options(of: pattern) == hosts.options(of: host) {
       let own = routes.filter { $0.arguments(of: "Host").contains(pattern) }
       guard let first = own.first else { continue }
-      let agree = own.allSatisfy { $0.qualifiedTLSOptions == first.qualifiedTLSOptions }
+      let agree = own.allSatisfy {
+        $0.qualifiedTLSOptions == first.qualifiedTLSOptions && $0.tlsConflict == nil
+      }
       return agree ? first.qualifiedTLSOptions : nil
     }
     return nil

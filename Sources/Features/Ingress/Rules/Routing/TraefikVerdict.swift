@@ -129,6 +129,8 @@ struct TraefikVerdict {
   /// Only a middleware then shows whether they ask for client certificates.
   private static func asksForCertificates(_ route: TraefikRoute, of ingress: Ingress) -> Bool {
     guard let options = route.tlsOptions, !options.isEmpty else { return false }
+    // A route that Traefik cannot build keeps its options, and loses its middlewares.
+    if route.service.hasPrefix(errorService), route.middlewares.isEmpty { return true }
     return !ingress.spec.rules.contains { $0.host == options }
       || route.middlewares.contains { $0.contains("-pass-certificate-to-upstream") }
   }
@@ -174,8 +176,8 @@ struct TraefikVerdict {
     pass.alerts.append(
       Alert(
         IngressRouteController.condition, of: "routes",
-        text: "Traefik has dropped \(dropped.count - Self.otherLimit) more of the routes of "
-          + "IngressRoutes and HTTPRoutes", fix: "read its errors: \(Self.logCommand(pass))"))
+        text: "\(dropped.count - Self.otherLimit) more routes of IngressRoutes and HTTPRoutes are "
+          + "not served as written", fix: "read its errors: \(Self.logCommand(pass))"))
   }
 
   /// Returns the routes of IngressRoutes that the provider has left out, as for a missing Service.
