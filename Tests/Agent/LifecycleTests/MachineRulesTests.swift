@@ -122,6 +122,14 @@ import Testing
     #expect(MusterRelease.next(after: current, among: versions) == expected)
   }
 
+  @Test("A cluster whose next release has left the repository is not told that it is up to date")
+  func gap() throws {
+    try report("0.8.0", for: "n1", "n2", "n3", "n4", "n5")
+    let version = try #require(MusterRelease.next(after: "0.8.0", among: ["1.0.0", "0.10.0"]))
+    let verdict = refusal { try MachineRules.installing(version, in: log.cluster) }
+    #expect(verdict.contains("0.10.0 would skip a release"))
+  }
+
   @Test("No event of a new schema is written while an upgrade of muster is open")
   func schema() throws {
     try begin(.install, on: ["n1"])

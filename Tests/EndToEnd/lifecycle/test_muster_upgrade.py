@@ -145,7 +145,8 @@ def test_repository_and_tar_file(package: Path, tmp_path: Path) -> None:
         lock.close()
         upgrade.result()
     expect_installed(server, patched)
-    expect("it can be typed again", server, "muster upgrade muster", "unchanged")
+    expect("it can be typed again", server, f"muster upgrade muster={patched}", "unchanged")
+    refused("a gap in the repository is not taken for its end", server, "muster upgrade muster", "skip a release")
 
     machines.up([worker.name], None)
     worker.shell(f"{FIND_LIBRARIES}; tar -C /usr/local -xzf /shared/patched/*.tar.gz; systemctl daemon-reload")

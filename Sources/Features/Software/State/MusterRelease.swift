@@ -27,12 +27,15 @@ package struct MusterRelease: Hashable, Codable, Sendable {
     return new[0] == old[0] ? new[1] - old[1] <= 1 : new[0] - old[0] == 1 && new[1] == 0
   }
 
-  /// Returns the latest of some versions that a node can take in one step; nil if there is none.
+  /// Returns the latest of some versions that a node can take in one step; nil if none is later.
+  /// If each later one skips a release, it returns the first, which an upgrade then refuses.
   package static func next(after earlier: String, among versions: [String]) -> String? {
-    let possible = versions.filter { isNext($0, after: earlier) }
+    let later = versions.filter { numbers(of: $0) != nil && NodeVersion(earlier).precedes($0) }
+    let ordered = later.sorted { NodeVersion($0).precedes($1) }
+    guard let first = ordered.first else { return nil }
     // A new major version follows only the last minor version before it.
-    let sameMajor = possible.filter { numbers(of: $0)?.first == numbers(of: earlier)?.first }
-    return (sameMajor.isEmpty ? possible : sameMajor).max { NodeVersion($0).precedes($1) }
+    let sameMajor = ordered.filter { numbers(of: $0)?.first == numbers(of: first)?.first }
+    return sameMajor.last(where: { isNext($0, after: earlier) }) ?? first
   }
 }
 
