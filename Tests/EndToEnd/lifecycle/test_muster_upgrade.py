@@ -133,6 +133,7 @@ def test_repository_and_tar_file(package: Path, tmp_path: Path) -> None:
     cluster.found(release)
     server.shell(MAKE_KEY)
 
+    refused("a bare version gets advice", server, f"muster upgrade {patched}", f"muster upgrade muster={patched}")
     refused("there is no repository yet", server, "muster upgrade muster", "muster upgrade ./muster_*.deb")
     server.shell(f"echo {DESK} {mirror.SITE_HOST} >>/etc/hosts")
     server.shell("cat >>/etc/ssl/certs/ca-certificates.crt", stdin=CERTIFICATE.read_text())

@@ -62,6 +62,10 @@ struct UpgradeCommand: AsyncParsableCommand {
     guard targets.count == 1 || targets.allSatisfy(PackageFile.isNamed) else {
       throw ValidationError("name one release, or only packages of muster")
     }
+    if MusterRelease.numbers(of: target)?.first == 0 {
+      throw ValidationError(
+        "Kubernetes has no release \(target). For muster itself: muster upgrade muster=\(target)")
+    }
     if MusterUpgrade.Source(targets) != nil, source.from != nil || !source.choices.isEmpty {
       throw ValidationError("--from and --with are for an upgrade of Kubernetes")
     }
