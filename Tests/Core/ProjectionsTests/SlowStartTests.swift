@@ -59,6 +59,22 @@ import Testing
     #expect(!builder.isPlanned(Trouble.api))
   }
 
+  @Test("A dead site ends only while an API server is ready", arguments: [true, false])
+  func deadSite(hasAPI: Bool) {
+    var builder = cluster(servers: 1)
+    let site = builder.trouble(Trouble.site, of: nil)
+    builder.append(.trouble(.began(site)))
+    for member in builder.cluster.controlPlane where !hasAPI {
+      builder.append(
+        .endpointRefreshed(
+          EndpointRefreshed(
+            node: member.id, endpoints: member.record.endpoints, apiserverReady: false,
+            version: "0.8.0+kubernetes.1.34.3")))
+    }
+    let failing = builder.cluster.recordable([], at: builder.now)
+    #expect(failing.map(\.key) == (hasAPI ? [] : [site.key]))
+  }
+
   /// Returns the keys that the log should get after three looks.
   private func recorded(_ health: Health, _ cluster: Cluster, by failures: inout HealthFailures)
     -> [String]

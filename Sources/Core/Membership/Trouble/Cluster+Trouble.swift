@@ -34,9 +34,12 @@ extension Cluster {
     }
   }
 
-  /// Returns what the log has room for, of all that fails now.
+  /// Returns what the log has room for, of all that fails now. A dead site stays dead while there
+  /// is no API, since no server can see its pods.
   package func recordable(_ failing: [Trouble], at time: Timestamp) -> [Trouble] {
-    let marked = failing.map { trouble in
+    let sites = troubles.open.map(\.trouble).filter { $0.key.condition == Trouble.site }
+    let isBlind = !sites.isEmpty && !Verdict(self, Observation(recorded: self)).servesAPI
+    let marked = (isBlind ? failing + sites : failing).map { trouble in
       var marked = trouble
       marked.isPlanned = isPlanned(trouble, at: time)
       return marked
