@@ -6,8 +6,25 @@ import Projections
 ///
 /// A ConfigMap lists the backends that have had a ready pod, so that this outlasts a leader.
 struct SiteController: Controller {
+  /// How long a backend has lacked a ready pod. A pod that keeps crashing is ready after each start
+  /// unless it has a readiness probe, so a short time with a ready pod only pauses the count.
+  private struct Downtime: Sendable {
+    var lastLook: Instant
+    var length = Duration.zero
+    /// Nil while no pod is ready.
+    var readySince: Instant?
+
+    mutating func note(isReady: Bool, at now: Instant) {
+      if readySince == nil { length += now - lastLook }
+      lastLook = now
+      readySince = isReady ? readySince ?? now : nil
+    }
+  }
+
   /// How long a backend may lack a ready pod.
   private static let gracePeriod = Trouble.startTime
+  /// How long a backend must have a ready pod until its downtime is over.
+  private static let recoveryTime = Duration.seconds(60)
   /// How long a deletion is reported, so that the log records it.
   private static let deletionTime = Trouble.delay * 3
   /// How long a deleted site is remembered: it may come back without its pods, as by an undo.
@@ -15,8 +32,7 @@ struct SiteController: Controller {
   private static let list = (name: "muster-sites", namespace: "kube-system", key: "served")
 
   let name = "sites"
-  /// Since when this leader has seen each backend without a ready pod.
-  private var unreadySince: [SiteBackend: Instant] = [:]
+  private var downtimes: [SiteBackend: Downtime] = [:]
 
   mutating func plan(_ pass: inout ControllerPass) {
     let ingresses = pass.list(Ingress.all)
@@ -26,32 +42,47 @@ struct SiteController: Controller {
     guard let ingresses, let services, let slices, let stored else { return }
     let sites = Sites(ingresses, services, slices)
     let wall = pass.situation.wallTime
-    let earlier = exchange(&unreadySince, with: [:])
-    var served = sites.watched.filter(sites.isReady).map { ServedBackend($0) }
+    var served = sites.watched.filter(sites.isReady)
+    var gone: [ServedBackend] = []
     for var entry in ServedBackend.all(in: stored.first { _ in true }?.data[Self.list.key] ?? "") {
       let backend = entry.backend
-      if sites.watched.contains(backend) {
-        guard !sites.isReady(backend) else { continue }
-        served.append(ServedBackend(backend))
-        // A new leader must not end what its predecessor has recorded.
-        let isRecorded = pass.cluster.troubles[.init(Trouble.site, of: backend.siteName)] != nil
-        guard Self.isScaledToZero(backend, &pass) == false else { continue }
-        let since = earlier[backend] ?? pass.now
-        unreadySince[backend] = since
-        guard isRecorded || pass.hasPassed(since + Self.gracePeriod) else { continue }
-        pass.alerts.append(Self.alert(ofDead: backend, kubectl: pass.kubectl))
-      } else if !sites.hasSite(of: backend) {
+      if sites.hasSite(of: backend) {
+        served.formUnion(sites.successors(of: backend))
+      } else {
         let deleted = entry.deleted ?? wall
         entry.deleted = deleted
         let age = (wall - deleted).magnitude
-        if age < Self.memory { served.append(entry) }
+        if age < Self.memory { gone.append(entry) }
         guard age < Self.deletionTime else { continue }
         pass.wake(at: pass.now + Trouble.delay)
         pass.alerts.append(Self.alert(ofDeleted: backend))
       }
     }
-    pass.keep(ConfigMap.self, named: Self.list.name, in: Self.list.namespace, if: !served.isEmpty) {
-      $0.data = [Self.list.key: ServedBackend.text(of: served)]
+    downtimes = downtimes.filter { served.contains($0.key) }
+    for backend in served.sorted() { watch(backend, isReady: sites.isReady(backend), &pass) }
+    let all = served.map { ServedBackend($0) } + gone
+    pass.keep(ConfigMap.self, named: Self.list.name, in: Self.list.namespace, if: !all.isEmpty) {
+      $0.data = [Self.list.key: ServedBackend.text(of: all)]
+    }
+  }
+
+  /// Follows a backend's downtime, and raises the alert once that is long enough.
+  private mutating func watch(_ backend: SiteBackend, isReady: Bool, _ pass: inout ControllerPass) {
+    let earlier = downtimes.removeValue(forKey: backend)
+    if isReady, earlier == nil { return }
+    var downtime = earlier ?? Downtime(lastLook: pass.now)
+    downtime.note(isReady: isReady, at: pass.now)
+    if let since = downtime.readySince, pass.hasPassed(since + Self.recoveryTime) { return }
+    guard Self.isScaledToZero(backend, &pass) == false else { return }
+    // A new leader must not end what its predecessor has recorded.
+    if !isReady, pass.cluster.troubles[.init(Trouble.site, of: backend.siteName)] != nil {
+      downtime.length = max(downtime.length, Self.gracePeriod)
+    }
+    downtimes[backend] = downtime
+    if downtime.length >= Self.gracePeriod {
+      pass.alerts.append(Self.alert(ofDead: backend, isReady: isReady, kubectl: pass.kubectl))
+    } else if !isReady {
+      pass.wake(at: pass.now + (Self.gracePeriod - downtime.length))
     }
   }
 
@@ -71,11 +102,13 @@ struct SiteController: Controller {
     return !workloads.isEmpty && workloads.allSatisfy { $0["replicas"] == .number(0) }
   }
 
-  private static func alert(ofDead backend: SiteBackend, kubectl: String) -> Alert {
+  private static func alert(ofDead backend: SiteBackend, isReady: Bool, kubectl: String) -> Alert {
     let behind = backend.kind == Ingress.kind.name ? " behind its Service \(backend.service)" : ""
+    let state =
+      isReady ? "has had a ready pod\(behind) for less than a minute" : "has no ready pod\(behind)"
     var alert = Alert(
       ConditionID(Trouble.site, kind: Alert.failover), of: backend.siteName,
-      text: "the \(backend.kind) \(backend.siteName) has no ready pod\(behind)",
+      text: "the \(backend.kind) \(backend.siteName) \(state)",
       fix: "\(kubectl) get pods -n \(backend.namespace)")
     alert.age = gracePeriod
     return alert

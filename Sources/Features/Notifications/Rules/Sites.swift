@@ -3,7 +3,7 @@
 import Basics
 
 /// One Service behind one site.
-struct SiteBackend: Hashable, Sendable {
+struct SiteBackend: Hashable, Comparable, Sendable {
   /// The kind and the name of the site.
   var kind: String
   var namespace: String
@@ -12,6 +12,10 @@ struct SiteBackend: Hashable, Sendable {
 
   var siteName: String { "\(namespace)/\(site)" }
   var serviceName: String { "\(namespace)/\(service)" }
+
+  static func < (a: Self, b: Self) -> Bool {
+    (a.kind, a.namespace, a.site, a.service) < (b.kind, b.namespace, b.site, b.service)
+  }
 }
 
 /// A backend that has had a ready pod, as a line of text.
@@ -89,6 +93,14 @@ struct Sites {
     return backend.kind == Ingress.kind.name
       ? ingresses[name] != nil || ingresses.unreadable[name] != nil
       : services[name] != nil || services.unreadable[name] != nil
+  }
+
+  /// Returns the backends that stand for one that has had a ready pod. If its site has dropped it
+  /// and has no ready pod left, those are all that the site leads to now.
+  func successors(of backend: SiteBackend) -> Set<SiteBackend> {
+    if watched.contains(backend) { return [backend] }
+    let present = watched.filter { $0.kind == backend.kind && $0.siteName == backend.siteName }
+    return present.contains(where: isReady) ? [] : present
   }
 
   private mutating func add<Site: APIObject>(_ name: String, behind site: Site) {

@@ -51,7 +51,7 @@ extension ControllerCase {
     return bench
   }
 
-  @Test("A site that has lost its ready pods is named after two minutes, until it has one")
+  @Test("A site that has lost its ready pods is named after two minutes, until one stays")
   func dead() async throws {
     let bench = try await served()
     try bench.addSite(isReady: false)
@@ -59,7 +59,39 @@ extension ControllerCase {
     _ = try await bench.alerts(afterMinutes: 1)
     #expect(bench.alerts == ["the Ingress shop/site has no ready pod behind its Service web"])
     try bench.addSite(isReady: true)
-    try await bench.wait(for: "the end of the alert") { bench.alerts.isEmpty }
+    #expect(try await bench.alerts(afterMinutes: 1) == [])
+  }
+
+  @Test("A pod that is ready only for moments neither delays the alert nor ends it")
+  func crashLoop() async throws {
+    let bench = try await served()
+    for minute in 1...4 {
+      try bench.addSite(isReady: false)
+      #expect(try await bench.alerts(afterMinutes: 1).isEmpty == (minute < 2))
+      try bench.addSite(isReady: true)
+      #expect(try await bench.alerts(afterMinutes: 0).isEmpty == (minute < 2))
+    }
+  }
+
+  @Test("Short outages that are far apart do not add up")
+  func restarts() async throws {
+    let bench = try await served()
+    for _ in 1...3 {
+      try bench.addSite(isReady: false)
+      #expect(try await bench.alerts(afterMinutes: 1) == [])
+      try bench.addSite(isReady: true)
+      #expect(try await bench.alerts(afterMinutes: 1) == [])
+    }
+  }
+
+  @Test("A site that is switched to a Service without a ready pod is dead")
+  func switched() async throws {
+    let bench = try await served()
+    try bench.api.put(
+      Ingress(named: "site", in: "shop"),
+      with: #"{"spec": {"defaultBackend": {"service": {"name": "new"}}}}"#)
+    let alerts = try await bench.alerts(afterMinutes: 3)
+    #expect(alerts == ["the Ingress shop/site has no ready pod behind its Service new"])
   }
 
   @Test("A site that is scaled to zero, or has the annotation, is not", arguments: [true, false])
