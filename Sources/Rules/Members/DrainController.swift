@@ -8,7 +8,8 @@ package struct DrainController: Controller {
     /// A maintenance. `NodeController` uncordons the Node afterwards, unless the operator had
     /// cordoned it.
     case pause
-    /// A turn in a rollout, which is a short pause. Pods that could not run elsewhere stay.
+    /// A turn in a rollout, which is a short pause. Pods that could not run elsewhere stay, and so
+    /// do those with data in a `hostPath`.
     case turn
     /// The pods of DaemonSets end, too: a Service must not lead to a machine that has left.
     case departure

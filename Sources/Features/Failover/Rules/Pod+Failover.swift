@@ -37,8 +37,8 @@ extension PodPlacement {
     if needsOneWriter(pod) || pod.metadata.isOwned(by: "StatefulSet") {
       return pod.endsWithFence ? .waitsForFence : .stays
     }
-    // Its successor might come to the same directory, while the old pod still writes there.
-    guard !pod.writesToMachine else { return .stays }
+    // Its successor would find an empty directory, or one in which the old pod still writes.
+    guard !hasDataOnMachine(pod) else { return .stays }
     // The files of an `emptyDir` are still there if the machine comes back in time.
     guard !pod.hasEmptyDir else { return .stays }
     return pod.isReplica && pod.hasUsualTolerations && !pod.metadata.isEnding ? .isReplaced : .stays

@@ -40,16 +40,26 @@ package struct PodPlacement: Sendable {
 
   /// Returns whether another node could take a pod like this one now.
   func hasOtherPlace(for pod: Pod) -> Bool {
-    let bound = pod.claims.compactMap { claims[$0]?.spec.volumeName }.compactMap { volumes[$0] }
+    let bound = boundVolumes(of: pod)
     return open.contains { node in
       node.fullName != pod.spec.nodeName && pod.accepts(node)
         && bound.allSatisfy { $0.isAvailable(on: node) }
     }
   }
 
+  /// Returns whether a pod may have its data in a `hostPath`. The scheduler does not know that such
+  /// a directory is empty on other nodes.
+  func hasDataOnMachine(_ pod: Pod) -> Bool {
+    pod.writesToMachine || boundVolumes(of: pod).contains { $0.spec.hostPath != nil }
+  }
+
   /// Returns whether two copies of a pod could damage its data. An unknown claim counts as such.
   func needsOneWriter(_ pod: Pod) -> Bool {
     pod.hasNetworkDisk || pod.claims.contains { claims[$0]?.takesOneWriter ?? true }
+  }
+
+  private func boundVolumes(of pod: Pod) -> [PersistentVolume] {
+    pod.claims.compactMap { claims[$0]?.spec.volumeName }.compactMap { volumes[$0] }
   }
 }
 

@@ -41,6 +41,7 @@ package struct PersistentVolume: APIObject {
     package var capacity: [String: String] = [:]
     package var claimRef: ObjectReference = .init()
     var local: LocalPath?
+    var hostPath: OpaqueField?
     var nodeAffinity: Affinity?
 
     package init() {}

@@ -84,6 +84,31 @@ import Testing
     }
   }
 
+  @Test("Neither a failover nor a rollout takes a pod away from its data in a hostPath")
+  func dataOnMachine() throws {
+    var claim = PersistentVolumeClaim(named: "data", in: "shop")
+    claim.spec.volumeName = "disk"
+    var node = Node(named: "n2")
+    node.status.conditions.setReady("True", reason: "", at: "")
+    let claiming = try pod("web", #""volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]"#)
+    let writing = try pod("web", Self.hostPath(isReadOnly: false))
+    let cases: [(pod: Pod, source: String, mode: String, moves: Bool)] = [
+      (writing, "nfs", "ReadWriteMany", false), (claiming, "hostPath", "ReadWriteOnce", false),
+      (claiming, "hostPath", "ReadWriteMany", false), (claiming, "nfs", "ReadWriteMany", true),
+    ]
+    for (user, source, mode, moves) in cases {
+      claim.spec.accessModes = [mode]
+      let volume: PersistentVolume = try Self.object(
+        #"{"metadata": {"name": "disk"}, "spec": {"\#(source)": {"path": "/v"}}}"#)
+      let places = PodPlacement(
+        nodes: ObjectList([node]), claims: ObjectList([claim]), volumes: ObjectList([volume]))
+      let isReplaced = places.failover(of: user) == .isReplaced
+      let turn = DrainPlan(of: "n1", for: .turn, pods: [user], places)
+      #expect(isReplaced == moves && turn.evicted.isEmpty != moves, "\(source), \(mode)")
+      #expect(DrainPlan(of: "n1", for: .pause, pods: [user], places).evicted.count == 1)
+    }
+  }
+
   @Test("The plan of a drain names what stops, what is lost, and the budget that forbids it")
   func plan() throws {
     var bare = try pod("bare")
