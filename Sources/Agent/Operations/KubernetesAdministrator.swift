@@ -172,6 +172,7 @@ package struct KubernetesAdministrator: NodeOperation {
         "no user was added: who may write in \(Namespace.system) is as strong as an admin. Take "
           + "another namespace, or leave out --namespace", .refused)
     }
+    for namespace in namespaces { try await requireFittingPods(in: namespace, setup) }
     for name in namespaces.map(\.fullName) {
       do {
         try await agent.kubernetes.update(Namespace.self, named: name) {
@@ -181,6 +182,24 @@ package struct KubernetesAdministrator: NodeOperation {
         throw Failure("no user was added: \(ChangeFailure(error)). Repeat the command")
       }
     }
+  }
+
+  /// Throws if Pod Security would refuse a pod that exists. That pod would run on, and get no
+  /// successor at the next drain or failover.
+  private func requireFittingPods(in namespace: Namespace, _ setup: KubernetesSetup) async throws {
+    let confined = namespace.withPodSecurity(in: setup)
+    guard confined != namespace else { return }
+    let write = ObjectWrite(.update(from: namespace), confined)
+    let warnings: String?
+    do { warnings = try await agent.kubernetes.warnings(about: write) } catch {
+      throw Failure("no user was added: \(ChangeFailure(error)). Repeat the command")
+    }
+    guard let warnings, warnings.firstRange(of: "PodSecurity") != nil else { return }
+    throw Failure(
+      "no user was added, since a team's namespace could not get some of its pods again: "
+        + "\(warnings). Move them to another namespace, or accept that the user can take over "
+        + "nodes: muster kubectl label namespace \(namespace.fullName) "
+        + "\(Namespace.podSecurity)=privileged", .refused)
   }
 
   private func namespaces(named names: [String]) async throws -> [Namespace] {

@@ -33,6 +33,8 @@ package struct ObjectRequest: Sendable {
   package var body: JSONValue?
   /// Whether the items of a list are to have only their metadata.
   var wantsOnlyMetadata = false
+  /// Whether an answer with warnings counts as a refusal, with the status `RefusedRequest.warned`.
+  var failsOnWarning = false
 
   /// The media type of the answer.
   var acceptedType: String {
@@ -84,6 +86,8 @@ package struct RefusedRequest: Error, CustomStringConvertible {
     var message: String?
   }
 
+  /// HTTP's code for a warning.
+  static let warned: UInt = 299
   static let unauthorized: UInt = 401
   static let notFound: UInt = 404
   static let conflict: UInt = 409
@@ -99,6 +103,13 @@ package struct RefusedRequest: Error, CustomStringConvertible {
     let words = words ?? "the API server answered with \(status)"
     self.status = status
     description = escapedForDisplay(words, upTo: 500)
+  }
+
+  /// - Parameter warnings: headers like `299 - "text"`.
+  init(warnings: [String]) {
+    let texts = warnings.map { String($0.trimmingPrefix("\(Self.warned) - ")) }
+    let words = texts.joined(separator: "; ").replacing("\\", with: "").replacing("\"", with: "")
+    self.init(status: Self.warned, words: words)
   }
 
   /// Whether the same request may succeed later without anybody's help.

@@ -27,6 +27,19 @@ extension KubernetesClient {
       == object.metadata.resourceVersion
   }
 
+  /// Returns the warnings that a write would get; nil if there are none. It changes nothing.
+  package func warnings(about write: ObjectWrite) async throws -> String? {
+    var request = try ObjectRequest(write)
+    request.parameters["dryRun"] = "All"
+    request.failsOnWarning = true
+    do {
+      _ = try await transport.send(request)
+      return nil
+    } catch let refusal as RefusedRequest where refusal.status == RefusedRequest.warned {
+      return refusal.description
+    }
+  }
+
   /// Reads an object and changes it. Does nothing if there is none.
   package func update<Object: APIObject>(
     _ type: Object.Type, named name: String, _ edit: (inout Object) -> Void

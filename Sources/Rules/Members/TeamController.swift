@@ -69,7 +69,8 @@ extension KubernetesUser {
 extension Namespace {
   /// Its service accounts are as strong as an administrator, and its pods need privileges.
   package static let system: String = "kube-system"
-  private static let podSecurity = "pod-security.kubernetes.io/enforce"
+  /// The label with the level of Pod Security.
+  package static let podSecurity: String = "pod-security.kubernetes.io/enforce"
 
   /// Returns the namespace with Pod Security's level `baseline`, unless an operator has chosen a
   /// level. A configuration for admission may have a stricter one for the whole cluster.

@@ -101,6 +101,22 @@ def check_reused_name(server: Machine) -> None:
     expect("until the user is added again", server, read)
 
 
+def check_running_pod(server: Machine, worker: Machine) -> None:
+    """No new user costs a pod its successor."""
+    tool = pod("tool", "tool", worker.name, "/busybox sleep 86400")
+    tool["spec"]["hostPID"] = True
+    create = "muster kubectl --namespace tools create -f -"
+    server.shell("muster kubectl create namespace tools")
+    wait_until("a pod with privileges", lambda: server.shell(create, stdin=json.dumps(tool)))
+    add = "muster user add eve --role edit --namespace tools"
+    advice = "muster kubectl label namespace tools pod-security.kubernetes.io/enforce=privileged"
+    refused("a namespace with such a pod gets no team", server, add, "tool: host namespaces", advice)
+    server.shell("muster kubectl --namespace tools delete pod tool")
+    server.shell(create, stdin=json.dumps(tool))
+    expect("the advice admits the user", server, f"{advice} && {add} >/dev/null", "take over its node")
+    server.shell("muster user revoke eve; muster kubectl delete namespace tools")
+
+
 def check_team(cluster: Cluster, server: Machine) -> None:
     add = "muster user add bob --role admin --namespace other"
     refused("a team needs its namespace", server, add, "muster kubectl create namespace other")
@@ -236,6 +252,7 @@ def check_each_party(cluster: Cluster) -> None:
     check_second_address(cluster)
     check_team(cluster, server)
     check_reused_name(server)
+    check_running_pod(server, worker)
     check_pod(server, worker)
     for machine in cluster.machines:
         check_local_user(machine)

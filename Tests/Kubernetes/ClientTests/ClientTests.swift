@@ -36,6 +36,13 @@ import Testing
     for verb in verbs { #expect(try await client.perform(ObjectWrite(verb, old)) == .outdated) }
   }
 
+  @Test("The warnings of an answer become one line of plain text")
+  func warnings() {
+    let headers = [#"299 - "pods in \"shop\" violate it""#, #"299 - "web: hostPort""#]
+    #expect(
+      RefusedRequest(warnings: headers).description == "pods in shop violate it; web: hostPort")
+  }
+
   @Test("A name stays one part of the path, and a selector one value")
   func quoting() {
     let request = ObjectRequest(kind: EndpointSlice.kind, namespace: "a/b", name: "c?d")

@@ -69,6 +69,9 @@ package struct HTTPTransport: APITransport {
         let status = try? JSON.decode(RefusedRequest.Status.self, await Self.collect(response.body))
         throw RefusedRequest(status: response.status.code, words: status?.message)
       }
+      if request.failsOnWarning, response.headers.contains(name: "warning") {
+        throw RefusedRequest(warnings: response.headers["warning"])
+      }
       return try await read(response.body)
     } catch let refusal as RefusedRequest {
       if refusal.status == RefusedRequest.unauthorized {
