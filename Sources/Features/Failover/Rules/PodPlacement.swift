@@ -1,7 +1,7 @@
 /// Says where else a pod could run, and what its volumes allow. Failover and drains both go by it.
 ///
-/// It knows selectors, affinities to nodes, taints and volumes. It does not know free resources, or
-/// affinities among pods.
+/// It knows selectors, affinities to nodes, taints, volumes and imported images. It does not know
+/// free resources, or affinities among pods.
 package struct PodPlacement: Sendable {
   /// Kubernetes sets and removes these by itself, as a Node's state changes.
   private static let passingTaints = ["not-ready", "unreachable", "unschedulable"].map {
@@ -41,10 +41,14 @@ package struct PodPlacement: Sendable {
   /// Returns whether another node could take a pod like this one now.
   func hasOtherPlace(for pod: Pod) -> Bool {
     let bound = boundVolumes(of: pod)
-    return open.contains { node in
+    let others = open.lazy.filter { node in
       node.fullName != pod.spec.nodeName && pod.accepts(node)
         && bound.allSatisfy { $0.isAvailable(on: node) }
     }
+    // The scheduler may choose any of them, and none may be able to pull an imported image.
+    let imported = pod.status.containerStatuses.filter(\.hasImportedImage).map(\.image)
+    return !others.isEmpty
+      && imported.allSatisfy { image in others.allSatisfy { $0.has(image: image) } }
   }
 
   /// Returns whether a pod may have its data in a `hostPath`. The scheduler does not know that such

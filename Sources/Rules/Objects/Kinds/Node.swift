@@ -12,8 +12,14 @@ package struct Node: APIObject {
   package struct Status: OmittedIfEmpty, Sendable {
     package var conditions: [ObjectCondition] = []
     package var addresses: [TypedAddress] = []
+    /// The kubelet lists only its 50 largest images.
+    var images: [Image] = []
 
     package init() {}
+  }
+
+  struct Image: Codable, Equatable, Sendable {
+    var names: [String]
   }
 
   package struct TypedAddress: Codable, Equatable, Sendable {
@@ -39,6 +45,9 @@ package struct Node: APIObject {
   package var address: String? { status.addresses.first { $0.type.hasSuffix("IP") }?.address }
 
   package var isReady: Bool { status.conditions.ready?.status == "True" }
+
+  /// Returns whether its kubelet lists an image of that full name.
+  func has(image: String) -> Bool { status.images.contains { $0.names.contains(image) } }
 
   /// Returns whether it has a taint with that key, value and effect.
   package func has(_ taint: Taint) -> Bool { spec.taints.contains(where: taint.matches) }

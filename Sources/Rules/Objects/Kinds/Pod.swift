@@ -43,6 +43,16 @@ package struct Pod: APIObject {
   struct ContainerStatus: Codable, Equatable, Sendable {
     /// Empty until the container exists.
     var containerID: String
+    var image: String = ""
+    /// A name with a digest if the image was pulled. Otherwise it is only an id, or a name that an
+    /// import has made up.
+    var imageID: String = ""
+
+    /// Whether its image has a name, and came from no registry.
+    var hasImportedImage: Bool {
+      !image.hasPrefix("sha256:")
+        && (imageID.hasPrefix("sha256:") || imageID.hasPrefix("docker.io/library/import-"))
+    }
   }
 
   package struct Toleration: Codable, Equatable, Sendable {

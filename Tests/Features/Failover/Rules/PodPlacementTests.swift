@@ -30,6 +30,20 @@ import Testing
     return PodPlacement(nodes: ObjectList(nodes), claims: ObjectList(), volumes: ObjectList())
   }
 
+  @Test(
+    "A pod moves only if its image was pulled, or the other node has it",
+    arguments: [
+      ("docker.io/library/mine@sha256:1", true), ("sha256:1", false),
+      ("docker.io/library/import-2027-01-01@sha256:1", false),
+    ], [true, false])
+  func images(origin: (id: String, wasPulled: Bool), isOnOther: Bool) throws {
+    let name = "docker.io/library/mine:1"
+    var pod = try pod()
+    pod.status.containerStatuses = [.init(containerID: "1", image: name, imageID: origin.id)]
+    let placement = placement { $0.status.images = [.init(names: [isOnOther ? name : "other:1"])] }
+    #expect(placement.hasOtherPlace(for: pod) == (origin.wasPulled || isOnOther))
+  }
+
   private static func affinity(_ term: String) -> String {
     #""affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": "#
       + #"{"nodeSelectorTerms": [{\#(term)}]}}}"#
