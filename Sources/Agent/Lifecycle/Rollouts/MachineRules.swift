@@ -68,7 +68,8 @@ enum MachineRules {
     }
     if NodeVersion(version).precedes(current) { return "and there is no downgrade to \(version)" }
     guard version != current, !MusterRelease.isNext(version, after: current) else { return nil }
-    return "and \(version) would skip a release. Upgrade to the next one first"
+    return "and \(version) would skip a release. Upgrade to the next one first, from its files if "
+      + "the repository lacks it"
   }
 
   /// What is left of an upgrade of muster after its last node.
