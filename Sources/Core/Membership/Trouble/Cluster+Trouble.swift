@@ -38,7 +38,10 @@ extension Cluster {
   /// is no API, since no server can see its pods.
   package func recordable(_ failing: [Trouble], at time: Timestamp) -> [Trouble] {
     let sites = troubles.open.map(\.trouble).filter { $0.key.condition == Trouble.site }
-    let isBlind = !sites.isEmpty && !Verdict(self, Observation(recorded: self)).servesAPI
+    // The API's own trouble ends a little later, so the servers have the time to list the pods.
+    let lacksAPI = troubles[.init(Trouble.api, of: Trouble.wholeCluster)] != nil
+    let isBlind =
+      !sites.isEmpty && (lacksAPI || !Verdict(self, Observation(recorded: self)).servesAPI)
     let marked = (isBlind ? failing + sites : failing).map { trouble in
       var marked = trouble
       marked.isPlanned = isPlanned(trouble, at: time)

@@ -43,11 +43,15 @@ struct SiteController: Controller {
     let sites = Sites(ingresses, services, slices)
     let wall = pass.situation.wallTime
     var served = sites.watched.filter(sites.isReady)
+    // The list has only backends that were ready themselves, and not those that stand for one.
+    var listed = served
     var gone: [ServedBackend] = []
     for var entry in ServedBackend.all(in: stored.first { _ in true }?.data[Self.list.key] ?? "") {
       let backend = entry.backend
       if sites.hasSite(of: backend) {
-        served.formUnion(sites.successors(of: backend))
+        let successors = sites.successors(of: backend)
+        served.formUnion(successors)
+        if !successors.isEmpty { listed.insert(backend) }
       } else {
         let deleted = entry.deleted ?? wall
         entry.deleted = deleted
@@ -60,7 +64,7 @@ struct SiteController: Controller {
     }
     downtimes = downtimes.filter { served.contains($0.key) }
     for backend in served.sorted() { watch(backend, isReady: sites.isReady(backend), &pass) }
-    let all = served.map { ServedBackend($0) } + gone
+    let all = listed.map { ServedBackend($0) } + gone
     pass.keep(ConfigMap.self, named: Self.list.name, in: Self.list.namespace, if: !all.isEmpty) {
       $0.data = [Self.list.key: ServedBackend.text(of: all)]
     }
@@ -93,9 +97,12 @@ struct SiteController: Controller {
     let services = pass.list(Manifest<Kinds.Service>.named(backend.service, in: namespace))
     let deployments = pass.list(ObjectQuery<Manifest<Kinds.Deployment>>(namespace: namespace))
     let sets = pass.list(ObjectQuery<Manifest<Kinds.StatefulSet>>(namespace: namespace))
-    guard let services, let deployments, let sets else { return nil }
+    // Other owners than Deployments have ReplicaSets, too, as Argo's Rollouts do.
+    let replicas = pass.list(ObjectQuery<Manifest<Kinds.ReplicaSet>>(namespace: namespace))
+    guard let services, let deployments, let sets, let replicas else { return nil }
     let selector = services[backend.serviceName]?.body["spec"]["selector"].fields ?? [:]
-    let workloads = (deployments.map(\.body) + sets.map(\.body)).map { $0["spec"] }.filter { spec in
+    let bodies = deployments.map(\.body) + sets.map(\.body) + replicas.map(\.body)
+    let workloads = bodies.map { $0["spec"] }.filter { spec in
       let labels = spec["template"]["metadata"]["labels"]
       return !selector.isEmpty && selector.allSatisfy { labels[$0.key] == $0.value }
     }

@@ -59,6 +59,7 @@ struct Sites {
 
   /// The backends that muster watches.
   private(set) var watched: Set<SiteBackend> = []
+  private var exempt: Set<SiteBackend> = []
   private let ingresses: ObjectList<Ingress>
   private let services: ObjectList<Service>
   /// The names of the Services that have a ready endpoint.
@@ -99,6 +100,7 @@ struct Sites {
   /// and has no ready pod left, those are all that the site leads to now.
   func successors(of backend: SiteBackend) -> Set<SiteBackend> {
     if watched.contains(backend) { return [backend] }
+    if exempt.contains(backend) { return [] }
     let present = watched.filter { $0.kind == backend.kind && $0.siteName == backend.siteName }
     return present.contains(where: isReady) ? [] : present
   }
@@ -112,6 +114,10 @@ struct Sites {
       $0.isManaged || $0.labels[Self.solverLabel] != nil
         || $0.annotations[Self.annotation].flatMap(TypedValue.truth) == false
     }
-    if !isExempt, service?.spec.type != "ExternalName" { watched.insert(backend) }
+    if isExempt || service?.spec.type == "ExternalName" {
+      exempt.insert(backend)
+    } else {
+      watched.insert(backend)
+    }
   }
 }

@@ -132,6 +132,11 @@ package enum Kinds {
     package static let kind: ObjectKind = .init("ServiceAccount", resource: "serviceaccounts")
   }
 
+  package enum ReplicaSet: ManifestKind {
+    package static let kind: ObjectKind = .init(
+      "ReplicaSet", resource: "replicasets", apiVersion: "apps/v1")
+  }
+
   package enum StatefulSet: ManifestKind {
     package static let kind: ObjectKind = Rules.StatefulSet.kind
   }

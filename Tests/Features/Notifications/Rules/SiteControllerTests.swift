@@ -94,6 +94,30 @@ extension ControllerCase {
     #expect(alerts == ["the Ingress shop/site has no ready pod behind its Service new"])
   }
 
+  @Test("A Service that stood for a dropped one is not watched once the site serves again")
+  func standIn() async throws {
+    let bench = try await served()
+    let paths = ["new", "unused"].map { #"{"backend": {"service": {"name": "\#($0)"}}}"# }
+    try bench.api.put(
+      Ingress(named: "site", in: "shop"),
+      with: #"{"spec": {"rules": [{"http": {"paths": [\#(paths.joined(separator: ","))]}}]}}"#)
+    #expect(try await bench.alerts(afterMinutes: 3).count > 0)
+    var slice = EndpointSlice(named: "new", in: "shop")
+    slice.metadata.labels = [EndpointSlice.serviceLabel: "new"]
+    try bench.api.put(slice, with: #"{"endpoints": [{"conditions": {"ready": true}}]}"#)
+    #expect(try await bench.alerts(afterMinutes: 3) == [])
+  }
+
+  @Test("A Deployment without replicas does not hide the dead pods of another owner")
+  func otherOwner() async throws {
+    let bench = try await served()
+    try bench.api.put(
+      Manifest<Kinds.ReplicaSet>(named: "web-1", in: "shop"),
+      with: #"{"spec": {"replicas": 1, "template": {"metadata": {"labels": {"app": "a"}}}}}"#)
+    try bench.addSite(isReady: false, replicas: 0)
+    #expect(try await bench.alerts(afterMinutes: 3).count == 1)
+  }
+
   @Test("A site that is scaled to zero, or has the annotation, is not", arguments: [true, false])
   func exempt(isScaled: Bool) async throws {
     let bench = try await served()
