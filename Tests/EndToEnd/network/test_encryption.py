@@ -4,9 +4,10 @@ import contextlib
 import json
 import select
 import subprocess
+import sys
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -14,7 +15,7 @@ import applications
 import pytest
 from cluster import DUAL_STACK, PAIR, Cluster, stock_desk
 from machines import ENVIRONMENT, Machine, wait_until
-from networks import PUBLIC, Network
+from networks import PUBLIC, Network, add_wireguard
 from support.checks import expect, refused, require
 from support.encryption import record, require_stage
 from support.nodes import require_contact, require_health
@@ -37,7 +38,17 @@ spec:
   type: LoadBalancer
   clusterIP: 10.96.0.82
   selector: {app: far}
-  ports: [{name: page, port: 8090, targetPort: 80}, {name: echo, port: 8091, targetPort: 81}]
+  ports:
+    - {name: page, port: 8090, targetPort: 80}
+    - {name: echo, port: 8091, targetPort: 81}
+    - {name: log, port: 8092, protocol: UDP}
+"""
+# Sends datagrams from one port, as syslog or a VPN does, until its input ends.
+STEADY_SENDER = """
+import select, socket, sys
+sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+while not select.select([sys.stdin], [], [], 0.2)[0]:
+    sender.sendto(b"line", (sys.argv[1], 8092))
 """
 POLICY = """
 apiVersion: networking.k8s.io/v1
@@ -54,13 +65,19 @@ def in_web(machine: Machine) -> str:
     return f"nsenter --net --target {web_pod(machine)}"
 
 
+def start_far(cluster: Cluster, front: str) -> None:
+    """Starts a pod on the worker behind a LoadBalancer, and waits until it answers at an address of the server."""
+    server, worker = cluster.machines
+    server.shell("muster kubectl apply -f -", stdin=json.dumps(pod("far", "far", worker.name, FAR)))
+    server.shell("muster kubectl apply -f -", stdin=SERVICE)
+    wait_until("the pod", lambda: desk.shell(f"{FETCH} {front}:8090"), pause=1)
+
+
 @pytest.fixture
 def far(cluster: Cluster) -> Iterator[list[str]]:
     """The addresses of a pod on the worker, which is behind a LoadBalancer."""
     server, worker = cluster.machines
-    server.shell("muster kubectl apply -f -", stdin=json.dumps(pod("far", "far", worker.name, FAR)))
-    server.shell("muster kubectl apply -f -", stdin=SERVICE)
-    wait_until("the pod", lambda: desk.shell(f"{FETCH} {PUBLIC.public_address(server)}:8090"), pause=1)
+    start_far(cluster, PUBLIC.public_address(server))
     yield worker.shell(f"{in_pod(worker, 'far')} hostname -I").split()
     server.shell("muster kubectl delete pod,service far")
 
@@ -169,6 +186,29 @@ def test_switch_under_traffic(cluster: Cluster, routes: str) -> None:
         for machine in cluster.machines:
             require(f"{machine.name} has its rp_filter back", machine.shell(filters).split() == ["1", "1"])
         require_health(server)
+
+
+@pytest.mark.shape(PAIR)
+def test_switch_on_private_network(cluster: Cluster, install: Callable[..., str]) -> None:
+    """A pod from before the switch goes on serving the visitors that it served."""
+    server, worker = cluster.machines
+    install("install", "--networks")
+    for machine in cluster.machines:
+        add_wireguard(machine)
+    start_far(cluster, server.address)
+    count = partial(worker.shell, f"{in_pod(worker, 'far')} grep '^Udp: [0-9]' /proc/net/snmp")
+
+    def require_datagrams(when: str) -> None:
+        before = count()
+        wait_until(f"a datagram {when}", lambda: count() != before)
+        print(f"holds: the datagrams of a steady sender arrive {when}")
+
+    words = [*desk.enter(), sys.executable, "-c", STEADY_SENDER, server.address]
+    with subprocess.Popen(words, stdin=subprocess.PIPE, env=ENVIRONMENT):
+        require_datagrams("before the switch")
+        cluster.type(server, "muster set network.encryption=on")
+        require_stage(cluster.machines, "sealed")
+        require_datagrams("after the switch")
 
 
 @pytest.mark.shape(DUAL_STACK)

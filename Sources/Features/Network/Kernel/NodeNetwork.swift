@@ -67,6 +67,8 @@ package struct NodeNetwork: Sendable {
   private var knownIptables: Bool?
   /// The sandboxes whose hostPorts the next repair writes anew.
   private var brokenSandboxes: Set<String> = []
+  /// The ranges that have moved to WireGuard, until the kernel has forgotten their connections.
+  private var strandedRanges: Set<AddressRange> = []
 
   /// The node's address among the pods; nil until it has one. A repair that fails leaves it as it
   /// is, also the first one after a restart of the agent.
@@ -198,10 +200,17 @@ package struct NodeNetwork: Sendable {
       withPolicies: spec.hasPolicies, directory)
     let wanted = Set(entries.keys)
     let missing = wanted.subtracting(isResized ? found.filter { $0.destination == nil } : found)
+    strandedRanges.formUnion(StrandedConnections.ranges(from: Set(found), to: wanted))
     try await run(
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     applied = Array(table.ranges.values)
+    do {
+      try await StrandedConnections.forget(from: new.host, to: strandedRanges)
+      strandedRanges = []
+    } catch {
+      failure = failure ?? error
+    }
     do { try await endSwitch(new) } catch { failure = failure ?? error }
     for range in spec.services { try await KernelNetwork.routeServices(range) }
     let ranges = spec.ranges[new.number]

@@ -113,6 +113,33 @@ import Testing
     #expect(try encrypted(.opened) == [] && encrypted(.plain) == [])
   }
 
+  @Test("Connections are forgotten in the one step that moves a direct route to WireGuard")
+  func strandedRanges() throws {
+    func entries(_ stage: Stage) throws -> Set<NetworkEntry> {
+      Set(try layout(node(0, stage)).entries(for: node(1, stage)))
+    }
+    let stages: [Stage] = [.plain, .testing, .sending, .sealed, .opening, .opened, .plain]
+    for (old, new) in zip(stages, stages.dropFirst()) {
+      let ranges = StrandedConnections.ranges(from: try entries(old), to: try entries(new))
+      let expected: [String] = new == .sending ? ["10.244.1.0/24"] : []
+      #expect(ranges.map(\.description) == expected, "\(old) to \(new)")
+    }
+  }
+
+  @Test("Only the connections that the pods of those ranges answer are forgotten")
+  func strandedConnections() throws {
+    let listing = """
+      udp 17 99 src=10.0.0.9 dst=10.0.0.2 sport=1 dport=53 src=10.244.1.2 dst=10.0.0.2 mark=0
+      tcp 6 99 ESTABLISHED src=10.0.0.2 dst=10.244.1.3 src=10.244.1.3 dst=10.0.0.2 [ASSURED]
+      udp 17 99 src=10.0.0.2 dst=10.244.0.2 [UNREPLIED] src=10.244.0.2 dst=10.0.0.2 mark=0
+      udp 17 99 src=10.244.1.4 dst=192.0.2.1 src=192.0.2.1 dst=10.0.0.2 mark=0
+      a notice
+      """
+    let range = try #require(AddressRange("10.244.1.0/24"))
+    let found = StrandedConnections.destinations(in: listing, within: [range])
+    #expect(found.map(\.description).sorted() == ["10.244.1.2", "10.244.1.3"])
+  }
+
   @Test("Only what differs is written to the device, and a peer that is gone is removed")
   func device() throws {
     let peers = try layout(node(0, .sealed))
