@@ -14,7 +14,7 @@ from pathlib import Path
 import applications
 import pytest
 from cluster import DUAL_STACK, PAIR, Cluster, stock_desk
-from machines import ENVIRONMENT, Machine, wait_until
+from machines import DESK, ENVIRONMENT, Machine, wait_until
 from networks import PUBLIC, Network, add_wireguard
 from support.checks import expect, refused, require
 from support.encryption import record, require_stage
@@ -209,6 +209,11 @@ def test_switch_on_private_network(cluster: Cluster, install: Callable[..., str]
         cluster.type(server, "muster set network.encryption=on")
         require_stage(cluster.machines, "sealed")
         require_datagrams("after the switch")
+
+    rule = f"chain output {{ type filter hook output priority 0; ip daddr {DESK} ip protocol icmp drop; }}"
+    server.shell(f"nft 'table ip own {{ {rule}; }}'")
+    large = f"{FETCH} --header 'Filler: {'x' * 4000}' {server.address}:8090"
+    expect("a large request arrives from a visitor that gets no ICMP", desk, large, "far")
 
 
 @pytest.mark.shape(DUAL_STACK)

@@ -236,6 +236,7 @@ package struct NetworkLayout: Equatable, Sendable {
     let notUplink = uplink.map { $0.hasPrefix("veth") ? "iifname != \(quoted($0)) " : "" } ?? ""
     // A pod may forge a member's address.
     let forged = #"iifname "veth*" \#(notUplink)\#(outer) saddr @members"#
+    let isolationRules: [String] = isolation?.rules(for: self) ?? []
     // Untracked, so that no rule translates a packet of the tunnel a second time.
     return [
       (
@@ -252,7 +253,7 @@ package struct NetworkLayout: Equatable, Sendable {
       // A pod's packets would have a member's address there.
       (
         "forwarded", "filter hook forward priority -10",
-        ["\(tunnel) \(outer) daddr @members drop"] + (isolation?.rules(for: self) ?? [])
+        ["\(tunnel) \(outer) daddr @members drop"] + segmentLimit + isolationRules
       ),
       ("translated", "nat hook postrouting priority 101", masquerade),
       // Before kube-proxy masquerades.
@@ -271,6 +272,13 @@ package struct NetworkLayout: Equatable, Sendable {
       let ip = all.isIPv6 ? "ip6" : "ip"
       return "iifname != \"\(WireGuardDevice.name)\" \(ip) saddr \(all) \(ip) saddr != \(own) drop"
     }
+  }
+
+  /// Has TCP ask for segments that fit into WireGuard. A pod from before the switch asks for larger
+  /// ones, and the ICMP message that corrects this does not reach every visitor.
+  private var segmentLimit: [String] {
+    guard stage != .plain else { return [] }
+    return ["oifname \"\(WireGuardDevice.name)\" tcp flags syn tcp option maxseg size set rt mtu"]
   }
 
   /// The TCP ports of its node that a pod needs, whatever the firewall says.

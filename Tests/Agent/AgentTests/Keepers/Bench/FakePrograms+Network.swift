@@ -104,7 +104,7 @@ extension FakePrograms {
     }
     guard words.contains("--json") else { return table }
     let items = table.split(separator: "\n").compactMap { line -> String? in
-      let actions = [" accept", " drop", " notrack", " fully-random"]
+      let actions = [" accept", " drop", " notrack", " fully-random", " rt mtu"]
       if actions.contains(where: line.hasSuffix) { return #"{"rule": {}}"# }
       guard line.hasPrefix("add element") else { return nil }
       return #"{"set": {"elem": ["\#(line.split(separator: " ")[6])"]}}"#
