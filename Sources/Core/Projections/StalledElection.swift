@@ -54,7 +54,8 @@ package struct StalledElection: Hashable, Sendable {
   /// Returns what an operator can do, the harmless way first.
   package func remedy(in cluster: Cluster) -> String {
     if hasDuplicateAgent {
-      return "stop one of the two agents, move its data directory aside, and restart the other"
+      return "stop one of the two agents, move its data directory aside, reboot its machine, and "
+        + "restart the other agent"
     }
     let loss = "muster recover continues with the newest log found here"
     if !missing.isEmpty {

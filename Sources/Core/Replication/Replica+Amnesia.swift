@@ -44,7 +44,8 @@ extension Replica {
     if isNew || before != .contested, amnesiaCheck.abstentionReason == .contested {
       effects.abstentionMessage =
         "another agent runs with this node's identity, as after copying a disk, so neither of them "
-        + "votes. Stop one of them, move its data dir aside, and restart the other"
+        + "votes. Stop one of them, move its data dir aside, reboot its machine, and restart the "
+        + "other agent"
     } else if isNew {
       let why =
         raft.lastIndex == 0

@@ -94,6 +94,8 @@ extension ProgramInTrouble {
           $0.contains("two agents run as n2")
         }
         #expect(lines == 1)
+        // Without a reboot, the copy's pods and its WireGuard device would go on taking traffic.
+        #expect(nodes[0].log.contains("move its data dir aside and reboot"))
       }
     }
   }

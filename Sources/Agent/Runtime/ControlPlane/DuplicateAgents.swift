@@ -71,8 +71,9 @@ struct DuplicateAgents: Sendable {
     return Alert(
       ConditionID(kind: Alert.duplicateAgents), of: name, node: node.description,
       text: "two agents run as \(name) at once\(location), as after its disk was copied",
-      fix: "on the machine that has the copy, stop the agent, move its data dir aside and start it"
-        + " again: it is a new node then, which can join. After that, restart the agent of \(name)")
+      // Until a reboot, the copy has the member's pods, and WireGuard's device with its key.
+      fix: "on the machine that has the copy, stop the agent, move its data dir aside and reboot: "
+        + "it is a new node then, which can join. After that, restart the agent of \(name)")
   }
 }
 
