@@ -67,7 +67,7 @@ package struct NodeNetwork: Sendable {
   private var knownIptables: Bool?
   /// The sandboxes whose hostPorts the next repair writes anew.
   private var brokenSandboxes: Set<String> = []
-  /// The ranges that have moved to WireGuard, until the kernel has forgotten their connections.
+  /// The ranges that have moved to WireGuard, and whose connections the kernel is to forget.
   private var strandedRanges: Set<AddressRange> = []
 
   /// The node's address among the pods; nil until it has one. A repair that fails leaves it as it
@@ -206,8 +206,8 @@ package struct NodeNetwork: Sendable {
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     applied = Array(table.ranges.values)
     do {
-      try await StrandedConnections.forget(from: new.host, to: strandedRanges)
-      strandedRanges = []
+      // One attempt only: a broken conntrack must not fail every later repair.
+      try await StrandedConnections.forget(from: new.host, to: exchange(&strandedRanges, with: []))
     } catch {
       failure = failure ?? error
     }
