@@ -190,6 +190,8 @@ struct ComponentFiles: Sendable {
     }
     if plan.hasDefaults {
       lines += "podPidsLimit: \(try ProcessLimit.ofPod())\n"
+      // A failover looks for an imported image in a Node's list, which has only 50 by default.
+      lines += "nodeStatusMaxImages: -1\n"
     }
     return lines
   }

@@ -128,6 +128,7 @@ struct ComponentRuleTests {
       let bytes = try directory.read(ComponentFile.kubeletConfiguration.path(in: directory))
       let text = String(decoding: bytes ?? [], as: UTF8.self)
       #expect(text.contains("\npodPidsLimit: ") == isNew)
+      #expect(text.contains("\nnodeStatusMaxImages: -1\n") == isNew)
       #expect(text.contains("\nshutdownGracePeriod: ") == !isNew)
     }
   }

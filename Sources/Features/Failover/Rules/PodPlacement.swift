@@ -46,7 +46,8 @@ package struct PodPlacement: Sendable {
         && bound.allSatisfy { $0.isAvailable(on: node) }
     }
     // The scheduler may choose any of them, and none may be able to pull an imported image.
-    let imported = pod.status.containerStatuses.filter(\.hasImportedImage).map(\.image)
+    let containers = pod.status.initContainerStatuses + pod.status.containerStatuses
+    let imported = containers.filter(\.hasImportedImage).map(\.image)
     return !others.isEmpty
       && imported.allSatisfy { image in others.allSatisfy { $0.has(image: image) } }
   }
@@ -54,7 +55,12 @@ package struct PodPlacement: Sendable {
   /// Returns whether a pod may have its data in a `hostPath`. The scheduler does not know that such
   /// a directory is empty on other nodes.
   func hasDataOnMachine(_ pod: Pod) -> Bool {
-    pod.writesToMachine || boundVolumes(of: pod).contains { $0.spec.hostPath != nil }
+    pod.writesToMachine || hasVolumeOnMachine(pod)
+  }
+
+  /// Returns whether a pod has a PersistentVolume of the type `hostPath`.
+  func hasVolumeOnMachine(_ pod: Pod) -> Bool {
+    boundVolumes(of: pod).contains { $0.spec.hostPath != nil }
   }
 
   /// Returns whether two copies of a pod could damage its data. An unknown claim counts as such.

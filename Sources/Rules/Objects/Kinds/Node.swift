@@ -12,7 +12,6 @@ package struct Node: APIObject {
   package struct Status: OmittedIfEmpty, Sendable {
     package var conditions: [ObjectCondition] = []
     package var addresses: [TypedAddress] = []
-    /// The kubelet lists only its 50 largest images.
     var images: [Image] = []
 
     package init() {}

@@ -25,6 +25,7 @@ package struct Pod: APIObject {
     package var reason: String = ""
     package var conditions: [ObjectCondition] = []
     var containerStatuses: [ContainerStatus] = []
+    var initContainerStatuses: [ContainerStatus] = []
     var podIP: String = ""
     var podIPs: [[String: String]] = []
 

@@ -116,9 +116,9 @@ import Testing
         #"{"metadata": {"name": "disk"}, "spec": {"\#(source)": {"path": "/v"}}}"#)
       let places = PodPlacement(
         nodes: ObjectList([node]), claims: ObjectList([claim]), volumes: ObjectList([volume]))
-      let isReplaced = places.failover(of: user) == .isReplaced
+      #expect(places.failover(of: user) == (moves ? .isReplaced : .stays), "\(source), \(mode)")
       let turn = DrainPlan(of: "n1", for: .turn, pods: [user], places)
-      #expect(isReplaced == moves && turn.evicted.isEmpty != moves, "\(source), \(mode)")
+      #expect(turn.evicted.isEmpty != moves, "\(source), \(mode)")
       #expect(DrainPlan(of: "n1", for: .pause, pods: [user], places).evicted.count == 1)
     }
   }
