@@ -342,6 +342,24 @@ extension ControllerBench {
     #expect(try restore().step == .restore)
   }
 
+  @Test(
+    "is restored only if the other volumes of its pod have their data on every node",
+    arguments: ["nfs", "hostPath"])
+  func otherVolume(source: String) throws {
+    var claim = PersistentVolumeClaim(named: "photos", in: "shop")
+    claim.spec.volumeName = "photos"
+    try bench.api.put(claim)
+    try bench.api.put(
+      PersistentVolume(named: "photos"), with: #"{"spec": {"\#(source)": {"path": "/photos"}}}"#)
+    try bench.api.edit(Pod.self, "shop/db") { $0.spec.mount(claim: "photos") }
+    let reason: String? =
+      source == "nfs" ? nil : "the pod shop/db also has data in a hostPath of n2"
+    #expect(try restore().obstacle?.reason == reason)
+    try fence()
+    let step = try restore().step
+    #expect((step == .restore) == (reason == nil))
+  }
+
   @Test("is an alert if an annotation cannot take effect")
   func alerts() async throws {
     bench.start()

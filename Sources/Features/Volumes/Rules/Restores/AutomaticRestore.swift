@@ -211,19 +211,19 @@ package struct AutomaticRestore: Sendable {
     }
     let check: TransferCheck
     do { check = try facts.check(claims) } catch { throw Obstacle(reason: error.reason) }
-    try requireMovablePods(check)
+    try requireMovablePods(check, facts)
   }
 
-  private func requireMovablePods(_ check: TransferCheck) throws(Obstacle) {
+  private func requireMovablePods(_ check: TransferCheck, _ facts: RestoreFacts) throws(Obstacle) {
     // An ordered StatefulSet makes its later pods only once the earlier ones are ready.
     guard !check.pods.isEmpty else {
       throw Obstacle(reason: "no pod uses it now, so it is not known where it is needed")
     }
     let byHand = "or remove \(DurationAnnotation.restoreAfter.key) from the PVC"
-    if let pod = check.pods.first(where: \.writesToMachine) {
+    if let pod = check.pods.first(where: facts.placement.hasDataOnMachine) {
       throw Obstacle(
-        reason: "the pod \(pod.fullName) also writes to a hostPath of \(member.name)",
-        fix: "give it a PVC instead, mount that path read-only, \(byHand)")
+        reason: "the pod \(pod.fullName) also has data in a hostPath of \(member.name)",
+        fix: "copy that data into a PVC of the class hostpath, \(byHand)")
     }
     do { _ = try check.bestTarget(except: member.name) } catch {
       throw Obstacle(

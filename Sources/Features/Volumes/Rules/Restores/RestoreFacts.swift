@@ -8,6 +8,7 @@ struct RestoreFacts {
   let now: Timestamp
   let claims: ObjectList<PersistentVolumeClaim>
   let schedule: VolumeSchedule
+  let placement: PodPlacement
   private let volumes: [PersistentVolume]
   private let nodes: [Node]
   private let pods: [Pod]
@@ -35,6 +36,7 @@ struct RestoreFacts {
     self.nodes = Array(nodes)
     pods = lists.flatMap { $0.filter { !$0.hasFinished && !$0.claims.isEmpty } }
     statefulSets = Array(sets.joined())
+    placement = PodPlacement(nodes: nodes, claims: claims, volumes: volumes)
     schedule = VolumeSchedule(
       for: claims, BackupNotes(in: objects[BackupNotes.query]), cluster.setup)
   }
