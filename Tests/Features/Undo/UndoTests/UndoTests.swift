@@ -93,6 +93,22 @@ struct UndoTests {
     #expect(refusal { try plan(now: ending) }.contains("waits for pods/a"))
   }
 
+  @Test(
+    "A claim comes back with another volume than muster's only if nothing has deleted its data",
+    arguments: ["Retain", "Delete"], [false, true])
+  func foreignVolume(policy: String, isProvisioned: Bool) throws {
+    let annotations = isProvisioned ? ["pv.kubernetes.io/provisioned-by": "nfs.csi.k8s.io"] : [:]
+    let value = object("volume", annotations: annotations) { $0.add(5, policy) }
+    let volume = key("persistentvolumes/pvc-1")
+    let claim = key("persistentvolumeclaims/shop/data")
+    let result = try plan { $0.then[volume] = StoredObject(value) }
+    let hasData = policy == "Retain" && !isProvisioned
+    #expect(result.keys.contains(claim) == hasData)
+    #expect(result.keys.contains(volume) == hasData)
+    #expect((result.missing[claim] == nil) == hasData)
+    #expect(result.volumes.isEmpty)
+  }
+
   @Test("A StatefulSet comes back with its claims, and never to an empty volume")
   func statefulSet() throws {
     func add(to facts: inout UndoPlan.Facts) {

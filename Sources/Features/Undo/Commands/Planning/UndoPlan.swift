@@ -349,7 +349,8 @@ package struct UndoPlan: Sendable {
       return "its volume was being deleted before it. Choose an earlier moment with --at"
     }
     guard volume.metadata.annotations?["muster/node"] != nil else {
-      return "its volume is deleted, and only those of the class hostpath go to a trash"
+      return volume.onlyNamesStorage
+        ? nil : "its volume is deleted, and only those of the class hostpath go to a trash"
     }
     let name = "\(volume.message[2][4].text(2))/\(volume.message[2][4].text(3))"
     return facts.lostVolumes[key.parts.name].map {
@@ -359,6 +360,13 @@ package struct UndoPlan: Sendable {
 }
 
 extension StoredObject {
+  /// Whether a PersistentVolume was created manually and is retained, so that its deletion has left
+  /// the data alone.
+  fileprivate var onlyNamesStorage: Bool {
+    metadata.annotations?["pv.kubernetes.io/provisioned-by"] == nil
+      && message[2].text(5) == "Retain"
+  }
+
   /// Returns whether a Job has finished, and its `ttlSecondsAfterFinished` are over.
   fileprivate func hasExpired(at time: Timestamp) -> Bool {
     let end = message[3].all(1).first {
