@@ -161,7 +161,10 @@ struct VolumeCommand: AsyncParsableCommand {
 struct TransferOptions: ParsableArguments {
   @Flag(help: "Only check it, and say what would happen.")
   var dryRun = false
-  @Flag(help: "Go on although a pod would not come back, or the node seems to lack room.")
+  @Flag(
+    help: ArgumentHelp(
+      "Go on although a pod would not come back or leaves a hostPath behind, or the node seems "
+        + "to lack room."))
   var force = false
   @OptionGroup var emptyDirs: EmptyDirOption
   @Option(help: .reason)

@@ -363,8 +363,10 @@ extension StoredObject {
   /// Whether a PersistentVolume was created manually and is retained, so that its deletion has left
   /// the data alone.
   fileprivate var onlyNamesStorage: Bool {
-    metadata.annotations?["pv.kubernetes.io/provisioned-by"] == nil
-      && message[2].text(5) == "Retain"
+    // Nothing says which node has the directory of a hostPath without a node affinity.
+    let isAnywhere = message[2][2].has(3) && !message[2].has(9)
+    return metadata.annotations?["pv.kubernetes.io/provisioned-by"] == nil
+      && message[2].text(5) == "Retain" && !isAnywhere
   }
 
   /// Returns whether a Job has finished, and its `ttlSecondsAfterFinished` are over.

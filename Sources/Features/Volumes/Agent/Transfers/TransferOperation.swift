@@ -30,6 +30,9 @@ struct TransferOperation: FeatureOperation {
       let planner = TransferPlanner(agent, adding: new.volumes)
       check = try await planner.check(change.claims, in: cluster)
       plans = new.completing(try await planner.plans(for: change, check))
+      if !change.isForced, !isUnattended, let target = plans.first?.transfer.to {
+        try check.requireNoDataLeft(whenGoingTo: cluster.name(of: target))
+      }
     } catch {
       let isRefusal = error is TransferCheck.Obstacle
       throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)

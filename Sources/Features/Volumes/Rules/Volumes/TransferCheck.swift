@@ -74,6 +74,18 @@ package struct TransferCheck: Sendable {
         + deleted.adviceToKeep(in: cluster))
   }
 
+  /// Throws if a pod that follows its volumes to another node has further data in a `hostPath`. It
+  /// would start there with an empty directory.
+  package func requireNoDataLeft(whenGoingTo node: String) throws(Obstacle) {
+    let homes = Set(volumes.map { $0.node(in: cluster) }).subtracting(["", node])
+    let manual = all.filter { $0.spec.hostPath != nil }.map(\.claim)
+    let pod = pods.first { $0.writesToMachine || $0.claims.contains(where: manual.contains) }
+    guard let pod, let home = homes.min() else { return }
+    throw Obstacle(
+      description: "the pod \(pod.fullName) also has data in a hostPath of \(home). Copy that to "
+        + "\(node) first, and then add --force")
+  }
+
   /// The volumes that share pods, in groups.
   package var groups: [[PersistentVolume]] { pods.groups(of: volumes, by: \.claim) }
 
