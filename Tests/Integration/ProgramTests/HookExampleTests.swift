@@ -1,5 +1,5 @@
-// The example hooks for kubeadm, k3s and MicroK8s, run as an agent runs them. Fake programs record
-// the commands that the hooks run.
+// The example hook for kubeadm, run as an agent runs it. Fake programs record the commands that it
+// runs.
 
 import Foundation
 import Testing
@@ -18,7 +18,7 @@ extension Program {
       init() throws {
         directory = URL(fileURLWithPath: "/tmp/muster-examples-\(UUID().uuidString)")
         try write("", "asked")
-        for program in ["systemctl", "kubeadm", "k3s", "microk8s", "kubectl", "muster"] {
+        for program in ["systemctl", "kubeadm", "kubectl", "muster"] {
           let script = """
             #!/bin/bash
             cd "\(directory.path)"
@@ -26,12 +26,6 @@ extension Program {
             if [[ "\(program) $1" == "kubeadm token" ]]; then echo abcdef.0123456789abcdef; fi
             if [[ "\(program) $1" == "kubeadm config" ]]; then cat defaults || true; fi
             if [[ "\(program) $1" == "kubeadm join" ]]; then cp "$3" configuration; fi
-            if [[ "\(program) $1" == "microk8s add-node" ]]; then cat strings; fi
-            if [[ "\(program) $1" == "microk8s kubectl" ]]; then cat known || true; fi
-            if [[ "\(program) $1" == "microk8s join" ]]; then
-              touch "$SNAP_DATA/var/lock/no-cert-reissue"
-            fi
-            if [[ "\(program) $1" == "microk8s remove-node" ]]; then rm known; exit 1; fi
 
             """
           try write(script, "bin/" + program)
@@ -81,8 +75,7 @@ extension Program {
           "MUSTER_ROLE": role, "MUSTER_ABOUT": about, "MUSTER_ABOUT_SELF": isSelf ? "yes" : "no",
           "MUSTER_DATA_DIR": data, "MUSTER_RECEIVED": data + "/received",
           "MUSTER_HOOK_SETTINGS": path("settings"), "KUBERNETES_DIR": path("kubernetes"),
-          "K3S_DATA_DIR": path("k3s"), "K3S_CONFIG_DIR": path("k3s-etc"), "K3S_PATIENCE": "0",
-          "SNAP_DATA": path("snap"), "KUBEADM_INIT": path("init.yaml"),
+          "KUBEADM_INIT": path("init.yaml"),
         ].merging(extra) { $1 }
         process.standardInput = try FileHandle(forReadingFrom: URL(fileURLWithPath: path("input")))
         try write("", "err")
@@ -121,25 +114,15 @@ extension Program {
       try #require(process.terminationStatus == 0)
     }
 
-    @Test("kubeadm and k3s get certificates for muster's datastore before they start")
+    @Test("kubeadm gets certificates for muster's datastore before it starts")
     func datastore() throws {
       try withMachine { machine in
-        try machine.write(
-          "KUBEADM_DATASTORE=yes\nDATASTORE_ENDPOINTS=https://10.0.0.1:2379\n", "settings")
-        #expect(try machine.run("k3s", "formed", about: "n2", isSelf: true).code == 0)
-        #expect(try machine.takeCommands().isEmpty, "only the first node starts alone")
+        try machine.write("KUBEADM_DATASTORE=yes\n", "settings")
         try makeCA(machine, "data/received/pki")
-        for file in ["data/received/token", "k3s/server/token", "k3s/server/agent-token"] {
-          try machine.write("secret\n", file)
-        }
-        for (example, start) in [("k3s", "enable --now k3s"), ("kubeadm", "kubeadm join")] {
-          #expect(try machine.run(example, "joined", about: "n2", isSelf: true).code == 0)
-          let parts = try machine.takeCommands().joined().components(separatedBy: start)
-          #expect(parts.count == 2 && parts[0].contains("muster datastore credentials"))
-        }
-        let configuration = machine.text("k3s-etc/config.yaml.d/50-muster.yaml")
-        #expect(configuration.contains(#"datastore-endpoint: "https://10.0.0.1:2379""#))
-        #expect(!configuration.contains("server:"))
+        try machine.write("secret\n", "data/received/token")
+        #expect(try machine.run("kubeadm", "joined", about: "n2", isSelf: true).code == 0)
+        let parts = try machine.takeCommands().joined().components(separatedBy: "kubeadm join")
+        #expect(parts.count == 2 && parts[0].contains("muster datastore credentials"))
       }
     }
 
@@ -246,105 +229,6 @@ extension Program {
           #expect(try machine.run("kubeadm", hook, about: "", isSelf: false).code == 0)
         }
         #expect(try machine.takeCommands() == [])
-      }
-    }
-
-    @Test("k3s: a node forms a cluster, joins with the received token, leaves, and deletes others")
-    func k3s() throws {
-      try withMachine { machine in
-        try machine.write("server token\n", "k3s/server/token")
-        try machine.write("agent token\n", "k3s/server/agent-token")
-        #expect(try machine.run("k3s", "formed", about: "n2", isSelf: true).code == 0)
-        let file = "k3s-etc/config.yaml.d/50-muster.yaml"
-        let agentToken = "agent-token-file: \"\(machine.path("k3s-etc/muster-agent-token"))\"\n"
-        #expect(machine.text(file) == "node-name: \"n2\"\ncluster-init: true\n" + agentToken)
-        #expect(machine.text("data/bundle/control-plane/agent-token").count == 64)
-        #expect(machine.text("data/bundle/control-plane/token") == "server token\n")
-        #expect(machine.text("data/bundle/worker/token") == "agent token\n")
-        #expect(try machine.takeCommands() == ["systemctl enable --now k3s"])
-
-        #expect(try machine.run("k3s", "joined", about: "n2", isSelf: true).code == 1)
-        try machine.write("given\n", "data/received/token")
-        try machine.write("own", "k3s/server/db/etcd")
-        let outcome = try machine.run("k3s", "joined", about: "n2", isSelf: true)
-        // The fake k3s creates no new tokens that the hook could pass on.
-        #expect(outcome.err.contains("server/token"), "\(outcome)")
-        let line = "server: \"https://10.0.0.1:6443\"\n"
-        let token = "token-file: \"\(machine.path("data/received/token"))\"\n"
-        #expect(machine.text(file) == "node-name: \"n2\"\n" + line + token)
-        #expect(machine.text("k3s/server.left/db/etcd") == "own")
-        #expect(try machine.takeCommands() == ["systemctl stop k3s", "systemctl enable --now k3s"])
-        try machine.write("server token\n", "k3s/server/token")
-        try machine.write("server token\n", "k3s/server/agent-token")
-        #expect(try machine.run("k3s", "joined", about: "n2", isSelf: true).code == 0)
-        #expect(!machine.exists("data/bundle/worker/token"), "no worker gets the servers' token")
-        #expect(try machine.takeCommands() == ["systemctl enable --now k3s"])
-
-        #expect(try machine.run("k3s", "left", about: "n2", isSelf: true).code == 0)
-        #expect(!machine.exists(file) && !machine.exists("data/bundle"))
-        #expect(
-          try machine.takeCommands() == [
-            "systemctl disable --now k3s-agent", "systemctl disable --now k3s",
-          ])
-        _ = try machine.run("k3s", "removed", about: "n3", isSelf: false)
-        #expect(try machine.takeCommands() == ["k3s kubectl delete node n3 --ignore-not-found"])
-        _ = try machine.run("k3s", "joined", about: "n2", isSelf: true, role: "worker")
-        #expect(machine.text(file).contains("server: \"https://127.0.0.1:16443\"\n"))
-        #expect(
-          try machine.takeCommands() == [
-            "systemctl disable --now k3s", "systemctl enable --now k3s-agent",
-          ])
-      }
-    }
-
-    @Test("MicroK8s: its own commands invite, join, leave and remove nodes")
-    func microk8s() throws {
-      try withMachine { machine in
-        try machine.write("", "snap/var/lock/ha-cluster")
-        try machine.write(
-          """
-          microk8s join 192.0.2.1:25000/token/check
-          microk8s join 10.0.0.2:25000/token/check
-
-          """, "strings")
-        let own = "10.0.0.2:25000/token/check\n"
-        for _ in 0..<2 {
-          #expect(try machine.run("microk8s", "formed", about: "n2", isSelf: true).code == 0)
-          for role in ["control-plane", "worker"] {
-            #expect(machine.text("data/bundle/\(role)/microk8s") == own)
-          }
-        }
-        #expect(try machine.takeCommands().count { $0.hasPrefix("microk8s add-node") } == 1)
-
-        let without = try machine.run("microk8s", "joined", about: "n2", isSelf: true)
-        #expect(without.code == 1 && without.err.contains("see bundle/"), "\(without)")
-        try machine.write("10.0.0.1:25000/given/check\n", "data/received/microk8s")
-        for attempt in 0..<2 {
-          let outcome = try machine.run("microk8s", "joined", about: "n2", isSelf: true)
-          #expect(outcome.code == 0, "\(outcome)")
-          let asked = try machine.takeCommands()
-          #expect(
-            asked.contains("microk8s join 10.0.0.1:25000/given/check") == (attempt == 0), "\(asked)"
-          )
-          #expect(machine.text("data/bundle/worker/microk8s") == own)
-        }
-        #expect(try machine.run("microk8s", "left", about: "n2", isSelf: true).code == 0)
-        #expect(try machine.takeCommands() == ["microk8s leave"])
-        #expect(!machine.exists("data/bundle"))
-
-        try FileManager.default.removeItem(
-          atPath: machine.path("snap/var/lock/no-cert-reissue"))
-        #expect(
-          try machine.run("microk8s", "joined", about: "n2", isSelf: true, role: "worker").code == 0
-        )
-        #expect(try machine.takeCommands() == ["microk8s join 10.0.0.1:25000/given/check --worker"])
-
-        // MicroK8s exits with 1 even if it removed the node.
-        try machine.write("node/n3\n", "known")
-        #expect(try machine.run("microk8s", "removed", about: "n3", isSelf: false).code == 0)
-        #expect(try machine.takeCommands().contains("microk8s remove-node n3 --force"))
-        #expect(try machine.run("microk8s", "removed", about: "n3", isSelf: false).code == 0)
-        #expect(try !machine.takeCommands().contains { $0.contains("remove-node") })
       }
     }
   }
