@@ -15,7 +15,7 @@ ALL_END_TO_END = f"{END_TO_END}.*"
 NO_END_TO_END = f"(?!{END_TO_END}).*"
 PLAYED_PAGES = (
     r".*::test_(first_application|one_machine|total_loss|board_nfs|certificates|routine_tasks|ingress_providers"
-    r"|unattended|playbook|move_to_etcd)"
+    r"|unattended|playbook|move_to_etcd|recipes)"
 )
 
 # The beginning of a path, and the parts that such a file can touch. The first rule that fits decides.

@@ -1,5 +1,7 @@
 """Does what a page of the manual says, as its reader would."""
 
+import re
+import textwrap
 import time
 from collections.abc import Callable
 
@@ -11,6 +13,7 @@ from support.page import INVITATION, Command, Copy, File, Step, steps
 Finder = Callable[[str], Machine]
 # The lab lacks the default release of Kubernetes, and muster takes no other from the projects' servers unasked.
 LAB_INIT = "muster init --version 1.34"
+CODE = re.compile(r"```\w+\n(.*?) *```|`([^`]+)`", re.DOTALL)
 
 
 def type_command(command: Command, invitation: str = "", find: Finder = Machine) -> str:
@@ -31,12 +34,25 @@ def type_command(command: Command, invitation: str = "", find: Finder = Machine)
     return output
 
 
+def text_below(page: str, heading: str) -> str:
+    """Returns the text below the heading that begins so."""
+    return (ROOT / f"Sources/Manual/{page}.md").read_text().partition(f"\n## {heading}")[2].partition("\n## ")[0]
+
+
 def section(page: str, heading: str) -> list[Step]:
     """Returns the steps below the heading that begins so."""
-    text = (ROOT / f"Sources/Manual/{page}.md").read_text().partition(f"\n## {heading}")[2].partition("\n## ")[0]
-    if not (found := steps(text)):
+    if not (found := steps(text_below(page, heading))):
         raise LabError(f"{page}.md has no steps below: {heading}")
     return found
+
+
+def printed(page: str, heading: str, beginning: str) -> str:
+    """Returns the first code below that heading that begins so, be it a block or within a sentence."""
+    for block, span in CODE.findall(text_below(page, heading)):
+        code = textwrap.dedent(block) or " ".join(span.split())
+        if code.startswith(beginning):
+            return code
+    raise LabError(f"{page}.md has no code that begins with {beginning!r} below: {heading}")
 
 
 def follow(page: str, heading: str, find: Finder = Machine) -> None:
