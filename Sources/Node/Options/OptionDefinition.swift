@@ -78,11 +78,12 @@ package struct OptionDefinition: Sendable {
       "datastore-port", .number(\.datastorePort, "port"), "Raft",
       default: "\(OptionDefault.datastorePort)", recorded: { "\($0.datastorePort)" }),
     Self(
-      "apiserver-port", .number(\.apiserverPort, "port"), "The Kubernetes API",
+      "apiserver-port", .number(\.apiserverPort, "port"),
+      "This node's proxy to the API servers; without Kubernetes, the read-only API",
       default: "\(OptionDefault.apiserverPort)", recorded: { "\($0.apiserverPort)" }),
     Self(
       "apiserver-endpoint", .text(\.apiserverEndpoint, "host:port"),
-      "A real kube-apiserver on this node; the embedded one is then not started"),
+      "A kube-apiserver that you run on this node. Without --kubernetes, muster then runs none"),
     Self(
       "datastore-api", .text(\.datastoreAPI, "address"),
       "Serve the Kubernetes datastore here, to clients with a certificate; http://127.0.0.1:PORT "

@@ -26,7 +26,7 @@ extension SettingKey {
     case (.proxy, "config"):
       "kube-proxy would ignore muster's flags. Set each of its flags instead"
     case (.apiserver, "secure-port"):
-      "it follows the agent's option --apiserver-endpoint"
+      "muster's API servers listen at port 6443. Move the other program, or forward a port to 6443"
     case (_, "etcd-servers"), (_, "etcd-prefix"):
       "muster keeps the objects in its own datastore. To load others: muster datastore import"
     case (_, "tls-cert-file"), (_, "tls-private-key-file"):
