@@ -82,7 +82,8 @@ package struct LaterEvidence: Sendable {
         addGap(from: max(elected.lastContact ?? .epoch, previous - Self.blindTime))
       case .first, .recovery, nil: addGap(from: previous)
       }
-    case .clusterRecovered, .clusterImported: addGap(from: previous - Self.blindTime)
+    case .clusterRecovered: addGap(from: previous - Self.blindTime)
+    case .clusterImported: addGap(from: previous)
     case .nodeSuspected(let suspected): suspicions.append((suspected.node, recorded.index, time))
     case .trouble(.began(let trouble)) where trouble.limitsAvailability:
       beginnings.append(OpenTrouble(trouble, at: recorded.index))
