@@ -20,8 +20,8 @@ event:
 causedBy:
 - index: 17
   type: token.issued
-  effect: 0000000005 for worker nodes, 1 use, until 2026-10-24T04:12:16Z
-  words: issued the invitation of n5
+  effect: 0000000005 for workers, 1 use, until 2026-10-24T04:12:16Z
+  words: issued the join token of n5
 ledTo: []
 changes:
 - path: nodes.count
@@ -75,20 +75,17 @@ views:
     10.0.0.3:19001\n  datastore standby nodes: 10.0.0.4:19001\ncan lose: 1 more node
     (any of n1 n2 n3) \xB7 losing 2 of them stops the cluster \xB7 failure domain
     a holds 2 of 3 votes\nkubernetes: none (membership only)\n\n  NODE   ROLE      STATE
-    \  DOMAIN   INDEX   LAG   CONTACT   ADDRESS\n  n1     leader    ready   a        -
-    \      -     -         10.0.0.1:25000\n  n2     voter     ready   b        -       -
-    \    -         10.0.0.2:25000\n  n3     voter     ready   a        -       -     -
-    \        10.0.0.3:25000\n  n4     standby   ready   a        -       -     -         10.0.0.4:25000\n\n"
+    \  DOMAIN   CONTACT   ADDRESS\n  n1     leader    ready   a        -         10.0.0.1:25000\n
+    \ n2     voter     ready   b        -         10.0.0.2:25000\n  n3     voter     ready
+    \  a        -         10.0.0.3:25000\n  n4     standby   ready   a        -         10.0.0.4:25000\n\n"
   after: "high-availability: yes\n  datastore master nodes: 10.0.0.1:19001 10.0.0.2:19001
     10.0.0.3:19001\n  datastore standby nodes: 10.0.0.4:19001\ncan lose: 1 more node
     (any of n1 n2 n3) \xB7 losing 2 of them stops the cluster \xB7 failure domain
     a holds 2 of 3 votes\nkubernetes: none (membership only)\n\n  NODE   ROLE      STATE
-    \    DOMAIN   INDEX   LAG   CONTACT   ADDRESS\n  n1     leader    ready     a
-    \       -       -     -         10.0.0.1:25000\n  n2     voter     ready     b
-    \       -       -     -         10.0.0.2:25000\n  n3     voter     ready     a
-    \       -       -     -         10.0.0.3:25000\n  n4     standby   ready     a
-    \       -       -     -         10.0.0.4:25000\n  n5     worker    unknown   1
-    \       -       -     -         10.0.0.5:25000\n\n"
+    \    DOMAIN   CONTACT   ADDRESS\n  n1     leader    ready     a        -         10.0.0.1:25000\n
+    \ n2     voter     ready     b        -         10.0.0.2:25000\n  n3     voter
+    \    ready     a        -         10.0.0.3:25000\n  n4     standby   ready     a
+    \       -         10.0.0.4:25000\n  n5     worker    unknown   1        -         10.0.0.5:25000\n\n"
 - name: nodes
   before: 'NAME   STATUS   ROLES           AGE   VERSION        DATASTORE   ADDRESS          FAILURE-DOMAIN   LAST-CONTACT
 

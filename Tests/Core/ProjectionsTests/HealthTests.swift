@@ -120,7 +120,7 @@ import Testing
     ) { $0.observedHealth.observations[NodeID(4)]?.ready = false },
     Case(
       testDescription: "a worker with old endpoints", fails: ["workers"],
-      says: "n4 has the endpoints of index 1, not"
+      says: "n4 has an older list of API servers"
     ) { $0.endpointIndexes[NodeID(4)] = 1 },
     Case(
       testDescription: "a worker that never asked for endpoints", fails: ["workers"],
@@ -133,7 +133,7 @@ import Testing
       $0.cluster = builder.cluster
     },
     Case(
-      testDescription: "voters that change", fails: ["roles"], says: "the voters are changing since"
+      testDescription: "voters that change", fails: ["roles"], says: "the voters are changing"
     ) {
       var builder = ClusterBuilder(controlPlane: 4)
       builder.assign([3: .standby, 4: .voter], cause: .replaced, joint: true, settle: false)
