@@ -1,3 +1,5 @@
+import Membership
+
 /// Says where else a pod could run, and what its volumes allow. Failover and drains both go by it.
 ///
 /// It knows selectors, affinities to nodes, taints, volumes and imported images. It does not know
@@ -46,10 +48,8 @@ package struct PodPlacement: Sendable {
         && bound.allSatisfy { $0.isAvailable(on: node) }
     }
     // The scheduler may choose any of them, and none may be able to pull an imported image.
-    let containers = pod.status.initContainerStatuses + pod.status.containerStatuses
-    let imported = containers.filter(\.hasImportedImage).map(\.image)
     return !others.isEmpty
-      && imported.allSatisfy { image in others.allSatisfy { $0.has(image: image) } }
+      && pod.importedImages.allSatisfy { image in others.allSatisfy { $0.has(image: image) } }
   }
 
   /// Returns whether a pod may have its data in a `hostPath`. The scheduler does not know that such
@@ -89,6 +89,19 @@ extension ControllerPass {
 }
 
 extension Pod {
+  /// The full names of its images that its node has not pulled from their repositories.
+  fileprivate var importedImages: [String] {
+    let statuses = status.initContainerStatuses + status.containerStatuses
+    return (spec.initContainers + spec.containers).compactMap { container in
+      guard let id = statuses.first(where: { $0.name == container.name })?.imageID, !id.isEmpty,
+        let image = ImageName(container.image)?.description
+      else { return nil }
+      let repository = id.prefix { $0 != "@" }
+      let wasPulled = id.contains("@") && [":", "@"].contains { image.hasPrefix(repository + $0) }
+      return wasPulled ? nil : image
+    }
+  }
+
   /// Whether it belongs to its node, so that no drain and no failover moves it.
   var isOfNode: Bool { metadata.isOwned(by: "DaemonSet") || isMirror }
 

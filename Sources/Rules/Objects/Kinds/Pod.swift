@@ -44,16 +44,9 @@ package struct Pod: APIObject {
   struct ContainerStatus: Codable, Equatable, Sendable {
     /// Empty until the container exists.
     var containerID: String
-    var image: String = ""
-    /// A name with a digest if the image was pulled. Otherwise it is only an id, or a name that an
-    /// import has made up.
+    var name: String = ""
+    /// Like `REPOSITORY@DIGEST` if the image was pulled; empty until the container exists.
     var imageID: String = ""
-
-    /// Whether its image has a name, and came from no registry.
-    var hasImportedImage: Bool {
-      !image.hasPrefix("sha256:")
-        && (imageID.hasPrefix("sha256:") || imageID.hasPrefix("docker.io/library/import-"))
-    }
   }
 
   package struct Toleration: Codable, Equatable, Sendable {
@@ -109,6 +102,7 @@ package struct Pod: APIObject {
     }
 
     var name: String
+    var image: String = ""
     var ports: [Port]
     var volumeMounts: [Mount]
   }

@@ -35,11 +35,12 @@ import Testing
     arguments: [
       ("docker.io/library/mine@sha256:1", true), ("sha256:1", false),
       ("docker.io/library/import-2027-01-01@sha256:1", false),
+      ("docker.io/library/min@sha256:1", false),
     ], [true, false])
   func images(origin: (id: String, wasPulled: Bool), isOnOther: Bool) throws {
     let name = "docker.io/library/mine:1"
-    var pod = try pod()
-    pod.status.containerStatuses = [.init(containerID: "1", image: name, imageID: origin.id)]
+    var pod = try pod("web", #""containers": [{"name": "c", "image": "mine:1"}]"#)
+    pod.status.containerStatuses = [.init(containerID: "1", name: "c", imageID: origin.id)]
     let placement = placement { $0.status.images = [.init(names: [isOnOther ? name : "other:1"])] }
     #expect(placement.hasOtherPlace(for: pod) == (origin.wasPulled || isOnOther))
   }
