@@ -11,7 +11,8 @@ import Replication
 
 /// Replaces parts of events, consistently over one history.
 package struct Redaction: Sendable {
-  package static let summary = "addresses, reasons and digests of join tokens"
+  /// Exports store this text, and a comparison of two needs the same one in both.
+  package static let summary = "addresses, reasons and digests of invitations"
   /// The name of a redaction that leaves all else, so that the history can begin a cluster.
   package static let secretsSummary = "secrets"
   package var name: String { secrets == nil ? Self.summary : Self.secretsSummary }

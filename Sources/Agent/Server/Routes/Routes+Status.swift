@@ -121,7 +121,7 @@ extension Routes {
     }
     let route = API.status.with(.here, agent.file.nodeID).asText(format, on: query.screen)
     let text = try await worker.ask(route, as: String.self)
-    guard format == "pretty" else { return text }
+    guard format == "pretty" || format == "wide" else { return text }
     return text + ownProblems.map { $0.line(on: query.screen) }.joined()
   }
 

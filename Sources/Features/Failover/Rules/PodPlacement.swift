@@ -97,7 +97,7 @@ extension Pod {
         let image = ImageName(container.image)?.description
       else { return nil }
       let repository = id.prefix { $0 != "@" }
-      let wasPulled = id.contains("@") && [":", "@"].contains { image.hasPrefix(repository + $0) }
+      let wasPulled = id.contains("@") && (image.contains("@") || image.hasPrefix(repository + ":"))
       return wasPulled ? nil : image
     }
   }

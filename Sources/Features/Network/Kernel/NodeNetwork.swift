@@ -205,12 +205,6 @@ package struct NodeNetwork: Sendable {
       NetworkCommands(
         adding: missing, removing: Set(found).subtracting(wanted), mtu: newSizes.routes))
     applied = Array(table.ranges.values)
-    do {
-      // One attempt only: a broken conntrack must not fail every later repair.
-      try await StrandedConnections.forget(from: new.host, to: exchange(&strandedRanges, with: []))
-    } catch {
-      failure = failure ?? error
-    }
     do { try await endSwitch(new) } catch { failure = failure ?? error }
     for range in spec.services { try await KernelNetwork.routeServices(range) }
     let ranges = spec.ranges[new.number]
@@ -263,6 +257,9 @@ package struct NodeNetwork: Sendable {
 
   /// Removes what only a switch has needed, once the routes have changed.
   private mutating func endSwitch(_ layout: NetworkLayout) async throws {
+    // One attempt only: a broken conntrack must not fail every later repair.
+    let stranded = exchange(&strandedRanges, with: [])
+    try await StrandedConnections.forget(from: layout.host, to: stranded)
     guard !layout.isSwitching else { return }
     try await Self.restorePathFilters(of: record)
     record.pathFilters = nil

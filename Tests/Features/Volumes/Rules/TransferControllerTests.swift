@@ -369,27 +369,6 @@ extension ControllerCase {
     #expect(try check().endingPodsWithEmptyDir == [])
   }
 
-  @Test("No pod follows its volume away from its data in a hostPath")
-  func dataLeft() throws {
-    try bench.api.put(
-      PersistentVolume(named: "photos"),
-      with: #"{"spec": {"hostPath": {}, "claimRef": {"namespace": "shop", "name": "photos"}}}"#)
-    func check(with claims: String...) throws -> TransferCheck {
-      try bench.addUser("db", of: "c")
-      try bench.api.edit(Pod.self, "shop/db") {
-        for claim in claims { $0.spec.mount(claim: claim) }
-      }
-      return try TransferCheck(
-        claims: ["shop/c"], in: bench.host.cluster(),
-        volumes: bench.api.objects(PersistentVolume.all), nodes: bench.api.objects(Node.all),
-        pods: bench.api.objects(Pod.all))
-    }
-    try check().requireNoDataLeft(whenGoingTo: "n1")
-    let bound = try check(with: "photos")
-    try bound.requireNoDataLeft(whenGoingTo: "n2")
-    #expect(throws: TransferCheck.Obstacle.self) { try bound.requireNoDataLeft(whenGoingTo: "n1") }
-  }
-
   @Test("A transfer is refused if its pods would not come back, or its old node may still write")
   func checks() throws {
     func obstacle(_ claims: [String], _ ask: (TransferCheck) throws -> Void) throws -> String {

@@ -37,8 +37,8 @@ enum StrandedConnections {
   /// Returns the ranges of pods whose direct route gives way to WireGuard.
   static func ranges(from old: Set<NetworkEntry>, to new: Set<NetworkEntry>) -> Set<AddressRange> {
     var ranges: Set<AddressRange> = []
-    // Connections through the tunnel are masqueraded, so the kernel forgets them by itself. A single
-    // address is that of the probes.
+    // Connections through the tunnel are masqueraded, so the kernel forgets them by itself. A
+    // single address is that of the probes.
     for case .route(let range, _, false) in old
     where !range.isSingle && new.contains(.encrypted(range)) {
       ranges.insert(range)

@@ -30,9 +30,7 @@ struct TransferOperation: FeatureOperation {
       let planner = TransferPlanner(agent, adding: new.volumes)
       check = try await planner.check(change.claims, in: cluster)
       plans = new.completing(try await planner.plans(for: change, check))
-      if !change.isForced, !isUnattended, let target = plans.first?.transfer.to {
-        try check.requireNoDataLeft(whenGoingTo: cluster.name(of: target))
-      }
+      if !change.isForced, !isUnattended { try requireNoDataLeft(by: plans, check) }
     } catch {
       let isRefusal = error is TransferCheck.Obstacle
       throw Failure("nothing was changed: \(error)", isRefusal ? .refused : error.exitStatus)
@@ -48,8 +46,7 @@ struct TransferOperation: FeatureOperation {
     if case let pods = check.endingPodsOfJobs, !pods.isEmpty {
       lines.append(
         "warning: the Job of \(shortList(pods)) counts that as a failure, and "
-          + "ends for good at its backoffLimit"
-      )
+          + "ends for good at its backoffLimit")
     }
     var losses = Losses()
     losses.emptyDirs = check.endingPodsWithEmptyDir
@@ -89,6 +86,15 @@ struct TransferOperation: FeatureOperation {
     }
     failures += await adviceAfterFailedRead(in: transfers, node)
     throw Failure(failures.joined(separator: "\n") + "\nSee: muster volume list")
+  }
+
+  private func requireNoDataLeft(
+    by plans: [TransferPlanner.PlannedTransfer], _ check: TransferCheck
+  ) throws {
+    for transfer in plans.map(\.transfer) {
+      let target = check.cluster.name(of: transfer.to)
+      if transfer.from != target { try check.requireNoDataLeft(whenGoingTo: target) }
+    }
   }
 
   private func reason(for plan: TransferPlanner.PlannedTransfer, of change: VolumeChange) -> String

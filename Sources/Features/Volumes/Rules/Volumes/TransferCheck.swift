@@ -77,7 +77,10 @@ package struct TransferCheck: Sendable {
   /// Throws if a pod that follows its volumes to another node has further data in a `hostPath`. It
   /// would start there with an empty directory.
   package func requireNoDataLeft(whenGoingTo node: String) throws(Obstacle) {
-    let homes = Set(volumes.map { $0.node(in: cluster) }).subtracting(["", node])
+    // Nothing can be copied from a node that is no member any more.
+    let homes = volumes.map { $0.node(in: cluster) }.filter {
+      $0 != node && Member.named($0, in: cluster) != nil
+    }
     let manual = all.filter { $0.spec.hostPath != nil }.map(\.claim)
     let pod = pods.first { $0.writesToMachine || $0.claims.contains(where: manual.contains) }
     guard let pod, let home = homes.min() else { return }
