@@ -127,6 +127,7 @@ def test_stop_keeps_files(cluster: Cluster) -> None:
     said = cluster.type(worker, "muster stop")
     require("the command names the pod", "do not move, and are down: default/cache-" in said)
     worker.shell("muster start")
+    wait_until("the container to run again", lambda: server.shell(f"{inside} echo running"), pause=1)
     expect("the file is still there", server, f"{inside} cat /scratch/note", "kept")
 
 
