@@ -79,7 +79,7 @@ extension ProgramInTrouble {
         let check = try await m1.invitation().split(separator: "/")
         let spent = try await sandbox.startNode("x").run(
           "join", "\(check[0])/\(token)/\(check[2])")
-        #expect(spent.code == 6 && spent.err.contains("revoked"), "\(spent)")
+        #expect(spent.code == 6 && spent.err.contains("knows no such token"), "\(spent)")
         let member = try await old[1].run("join", try await m1.invitation())
         #expect(member.code == 3, "\(member)")
         try await old[1].succeed("leave", "--local")
