@@ -45,17 +45,24 @@ def look(page: str) -> tuple[str, str]:
     return re.findall(r"=(\d{3}) ", output)[0], serial[1] if serial else output
 
 
-def watch(pages: dict[str, str], end: threading.Event, installing: threading.Event) -> Counter[tuple[str, str, str]]:
-    """Counts what visitors get. An agent that stops hands its address over, which resets an open connection."""
+def watch(pages: dict[str, str], end: threading.Event) -> tuple[Counter[tuple[str, str, str]], int]:
+    """Counts what visitors get, and the connections that broke. Those ask once more."""
     seen: Counter[tuple[str, str, str]] = Counter()
+    broken = 0
     while not end.wait(0.3):
         for page in pages:
             answer = look(page)
-            if installing.is_set() and "reset by peer" in answer[1]:
-                print(f"{page} is asked again, since its connection was reset while an agent restarted")
+            if answer[0] == "000":
+                broken += 1
                 answer = look(page)
             seen[page, *answer] += 1
-    return seen
+    return seen, broken
+
+
+def count_handovers(cluster: Cluster) -> int:
+    """The address leaves an agent that stops. Before Kubernetes 1.35, it also leaves a kubelet that restarts."""
+    journals = "".join(machine.shell("journalctl --unit muster") for machine in cluster.machines)
+    return journals.count(f"has given up the address {ADDRESS}")
 
 
 def version_of(package: Path) -> str:
@@ -91,13 +98,11 @@ def create_sites(server: Machine, pages: dict[str, str]) -> None:
     server.shell(ROLLOUT)
 
 
-def upgrade(cluster: Cluster, package: Path, installing: threading.Event) -> None:
+def upgrade(cluster: Cluster, package: Path) -> None:
     first = cluster.machines[0]
     machines.share(package)
     for machine in cluster.machines:
-        installing.set()
         machine.shell(f"{FIND_LIBRARIES}; apt install --yes /shared/muster.deb")
-        installing.clear()
         machine.shell("muster status --wait-ready --timeout 3m")
         expect("only the site without its Secret fails health", machine, OTHER_FAULTS, "faults: 0")
     expect_version(cluster, version_of(package))
@@ -128,13 +133,15 @@ def test_site_upgrade(package: Path, ranks: str) -> None:
         before = {(page, *look(page)) for page in pages}
         require(f"the last release answers as expected: {before}", {each[:2] for each in before} == set(pages.items()))
         end = threading.Event()
-        installing = threading.Event()
-        visitors = pool.submit(watch, pages, end, installing)
+        earlier = count_handovers(cluster)
+        visitors = pool.submit(watch, pages, end)
         try:
-            upgrade(cluster, package, installing)
+            upgrade(cluster, package)
         finally:
             end.set()
-        seen = visitors.result()
+        seen, broken = visitors.result()
+        handovers = count_handovers(cluster) - earlier
+        require(f"{broken} connections broke, at most one in each of {handovers} handovers", broken <= handovers)
         for page, status in RANKED_PAGES.items():
             expect(
                 f"{page} answers so in any cluster", desk, f"{CURL} --write-out '=%{{http_code}}' {page}", f"={status}"
