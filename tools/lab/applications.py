@@ -57,9 +57,9 @@ def pinned_versions(case: str) -> list[str]:
     return versions
 
 
-def add_traefik() -> None:
-    """conda-forge's Traefik stands in for the version that muster names."""
-    for version in pinned_versions("traefik"):
+def add_traefik(*others: str) -> None:
+    """conda-forge's Traefik stands in for the version that muster names, and for the others."""
+    for version in [*pinned_versions("traefik"), *others]:
         add_image(f"traefik:v{version}", [loader(), PROGRAMS / "traefik"])
 
 

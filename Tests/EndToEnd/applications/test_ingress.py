@@ -164,7 +164,7 @@ def test_ingress_routes(cluster: Cluster) -> None:
 def test_ingress_providers(cluster: Cluster) -> None:
     """Middlewares, Gateway API, arguments and edits. DEFINITIONS may name a file with the published definitions."""
     server = cluster.machines[0]
-    add_traefik()
+    add_traefik("3.7.1")
     cluster.type(server, "muster enable ingress")
     server.shell("muster kubectl -n kube-system set env daemonset/muster-ingress TZ=Europe/Oslo")
     if "DEFINITIONS" in os.environ:

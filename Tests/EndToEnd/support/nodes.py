@@ -9,11 +9,12 @@ from support.traffic import web_pod
 
 METRICS = "curl --silent --unix-socket /var/lib/muster/agent.sock http://agent/metrics"
 PROCESSES = "systemctl show --property MainPID --value muster-kubelet muster-kube-proxy muster-coredns"
+# The list of sites belongs to the alarms, which remember a deleted site for a day.
 OWN_OBJECTS = (
     "muster kubectl get --all-namespaces --output name "
     "daemonsets,pods,services,serviceaccounts,configmaps,clusterroles,clusterrolebindings,rolebindings,"
     "ingresses,validatingadmissionpolicies,ingressclasses,apiservices "
-    "| grep -E '/muster-|^ingressclass|metrics.k8s.io' || echo none left"
+    "| grep -vx configmap/muster-sites | grep -E '/muster-|^ingressclass|metrics.k8s.io' || echo none left"
 )
 # Prints what pods leave on a machine.
 LEFTOVERS = """
