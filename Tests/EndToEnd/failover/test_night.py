@@ -138,7 +138,7 @@ def test_night(cluster: Cluster, install: Callable[..., str]) -> None:
             # Only this machine has the target, and it would not outlast the power cut.
             leader.shell(f"muster unset backup.to; umount --lazy {TARGET}")
             night.play("the worker n4 loses its power", power_cut(cluster.worker), "n4 .*(not ready|down)", "n4 did")
-            night.play("the disk of n3 hangs", n3.hanging_disk(), "high-availability: no", "the disk of n3 hangs")
+            night.play("the disk of n3 hangs", n3.hanging_disk(), "high-availability: no", "n3 has a disk that takes")
             night.play("n1 and n3 lose their power", power_cut(n1, n3), "no contact to a leader", "n1")
 
             say("muster reboot --all")
