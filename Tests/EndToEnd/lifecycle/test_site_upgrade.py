@@ -141,7 +141,7 @@ def test_site_upgrade(package: Path, ranks: str) -> None:
             end.set()
         seen, broken = visitors.result()
         handovers = count_handovers(cluster) - earlier
-        require(f"{broken} connections broke, at most one in each of {handovers} handovers", broken <= handovers)
+        require(f"{broken} connections broke, no more than the {handovers} handovers", broken <= handovers)
         for page, status in RANKED_PAGES.items():
             expect(
                 f"{page} answers so in any cluster", desk, f"{CURL} --write-out '=%{{http_code}}' {page}", f"={status}"
