@@ -70,6 +70,12 @@ class RunTests(unittest.TestCase):
         self.assertIs(result.verdict, Verdict.FAILED)
         self.assertIn("did not end in 0 s", result.failure)
 
+    def test_a_part_that_ran_out_of_time_shows_where_it_was(self):
+        script = "seq 9; echo the slow test started; touch printed; exec sleep 999"
+        with mock.patch("time.monotonic", lambda: 2 if Path("printed").exists() else 0), mock.patch("lanes.GRACE", 0):
+            result = lanes.run(Part("etcd"), ["sh", "-c", script], limit=1, must_stop=lambda: False)
+        self.assertIn("the slow test started", result.failure)
+
     def test_a_stopped_part_leaves_no_child_of_another_process_group(self):
         script = "set -m; sleep 999 & echo $! >new; mv new child; wait"
         lanes.run(Part("etcd"), ["bash", "-c", script], math.inf, must_stop=Path("child").exists)

@@ -100,7 +100,8 @@ def run(part: Part, command: list[str], limit: float, must_stop: Callable[[], bo
         while not verdict and not has_ended(process.pid):
             if time.monotonic() > start + limit:
                 verdict = Verdict.FAILED
-                log.write(f"\n✘ {part.name} did not end in {limit} s. Its output is in {path}\n".encode())
+                end = "\n".join(path.read_text(errors="replace").splitlines()[-4:])
+                log.write(f"\n✘ {part.name} did not end in {limit} s. Its output, in {path}, ends:\n{end}\n".encode())
             elif must_stop():
                 verdict = Verdict.STOPPED
             time.sleep(0.1)
