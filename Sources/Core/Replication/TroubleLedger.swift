@@ -1,5 +1,6 @@
 import Basics
 import Membership
+import Projections
 
 /// A leader's account of what fails. It says when a failure has lasted long enough for the log, and
 /// when it is over.
@@ -79,7 +80,10 @@ struct TroubleLedger: Sendable {
   {
     guard let entry = entries[key] else { return nil }
     let open = state.troubles[key]?.trouble
-    let isDue = (open == nil ? entry.failingTime : entry.unchangedTime) >= Trouble.delay
+    let isDue =
+      open == nil
+      ? entry.failingTime >= Trouble.delay || isStopOfKubernetes(entry.trouble, in: state)
+      : entry.unchangedTime >= Trouble.delay
     if isDue, entry.trouble.fitness != .unknown, open == nil || entry.end == nil {
       return state.troubleEvent(for: .began(entry.trouble), at: now.wall)
     }
@@ -96,5 +100,19 @@ struct TroubleLedger: Sendable {
     else { return nil }
     entries[key] = nil
     return .ended(open, at: end.wall)
+  }
+
+  /// Returns whether it announces more than a stop of the agent. However short such a stop is, the
+  /// start may be long and end under another leader, so the log needs it for the excuse.
+  private func isStopOfKubernetes(_ trouble: Trouble, in state: Cluster) -> Bool {
+    guard trouble.key.condition == Trouble.away else { return false }
+    let stopped = Alert.stopped(on: trouble.key.subject)
+    let report = entries[Trouble.Key(ConditionID.components.name, of: trouble.key.subject)]
+    if report?.trouble.cause.hasPrefix(stopped.text) == true { return true }
+    // A machine may be off before it has sent that report.
+    guard let rollout = state.setup.openRollout, let step = rollout.position.step else {
+      return false
+    }
+    return rollout.plan.task == .reboot && step.node == trouble.node
   }
 }

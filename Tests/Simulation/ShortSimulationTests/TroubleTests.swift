@@ -136,6 +136,44 @@ struct TroubleTests {
     #expect(world.truth.troubles.open.isEmpty)
   }
 
+  @Test(
+    "However short a stop of Kubernetes was, it excuses the start, also under the next leader",
+    arguments: ["muster stop", "muster reboot", "a restart of the agent"])
+  func shortStop(work: String) throws {
+    let script = try ScriptedWorld(seed: 1, size: 3)
+    let world = script.world
+    world.run(for: 130 * second)
+    let leader = try script.leader()
+    let node = try #require(world.nodes.first { $0.id != leader.id })
+    func advance(to stage: RolloutPosition.Stage, _ step: RolloutStep?) throws {
+      guard let after = world.truth.setup.openRollout?.positionIndex else { return }
+      let position = RolloutPosition(after: after, stage: stage, step: step)
+      try #require(script.isCommitted(.setUp(.rolloutAdvanced(position))))
+    }
+    if work == "muster reboot" {
+      try #require(script.isCommitted(.setUp(.settingsRecorded([]))))
+      try #require(script.isCommitted(.setUp(.rolloutBegun(RolloutPlan(.reboot)))))
+    }
+    try advance(to: .running, RolloutStep(try #require(world.truth.node(node.id)), nil))
+    let away = Alert(ConditionID(kind: Trouble.away), of: node.name, text: "it stops", fix: "")
+    // A machine may be off before it has reported that Kubernetes is stopped.
+    world.post(
+      .alerts([away] + (work == "muster stop" ? [.stopped(on: node.name)] : [])), to: leader)
+    world.run(for: 5 * second)
+    world.post(.alerts([]), to: leader)
+    try advance(to: .finished, nil)
+    world.handOver(leader)
+    world.run(for: 5 * second)
+    let start = Alert(.components, of: node.name, text: "kube-proxy still starts", fix: "")
+    world.post(.alerts([start]), to: try script.leader())
+    world.run(for: 15 * second)
+    let open = try #require(world.truth.troubles[.init("components", of: node.name)])
+    let stopsKubernetes = work != "a restart of the agent"
+    #expect(open.trouble.isPlanned == stopsKubernetes)
+    #expect(
+      troubles(world).contains { $0.trouble.key.condition == Trouble.away } == stopsKubernetes)
+  }
+
   @Test("A node that takes its start for its last contact makes the past look better")
   func plantedBug() {
     var options = WorldOptions(seed: 1)
