@@ -41,7 +41,7 @@ class Fault:
     """What happened, and what the owner has learned of it."""
 
     what: str
-    # The words that the row must have.
+    # A pattern for the cause in the row.
     cause: str
     caused: float
     shown: float
@@ -52,7 +52,8 @@ class Fault:
 
     def judge(self) -> None:
         print(self.what)
-        require(f"it is one row, with {self.cause!r}", [self.cause in row["cause"] for row in self.rows] == [True])
+        causes = [row["cause"] for row in self.rows]
+        require(f"it is one row, with {self.cause!r}", len(causes) == 1 and bool(re.search(self.cause, causes[0])))
         row, (alarm, *later, end) = self.rows[0], self.messages
         require("at most two more alarms tell what follows from it", len(later) <= 2)
         require("only the last message is an all-clear", not any("is over" in each["title"] for each in later))
@@ -138,7 +139,8 @@ def test_night(cluster: Cluster, install: Callable[..., str]) -> None:
             # Only this machine has the target, and it would not outlast the power cut.
             leader.shell(f"muster unset backup.to; umount --lazy {TARGET}")
             night.play("the worker n4 loses its power", power_cut(cluster.worker), "n4 .*(not ready|down)", "n4 did")
-            night.play("the disk of n3 hangs", n3.hanging_disk(), "high-availability: no", "n3 has a disk that takes")
+            # The row has the words of n3's datastore, if its report has lasted long enough for the log.
+            night.play("the disk of n3 hangs", n3.hanging_disk(), "high-availability: no", "disk of n3|n3 has a disk")
             night.play("n1 and n3 lose their power", power_cut(n1, n3), "no contact to a leader", "n1")
 
             say("muster reboot --all")
