@@ -11,6 +11,7 @@ from applications import ADDRESS, PROGRAMS, add_traefik
 from cluster import SERVERS, SINGLE, Cluster
 from machines import DESK, LAB, ROOT, Machine, run, write
 from support.checks import expect, refused, require
+from support.definitions import wait_for_definitions
 from support.ingresses import CREATE, DAEMON_SET, KINDS, NGINX, add_definitions, get
 from support.nodes import OWN_OBJECTS
 from support.reader import follow
@@ -169,7 +170,7 @@ def test_ingress_providers(cluster: Cluster) -> None:
     server.shell("muster kubectl -n kube-system set env daemonset/muster-ingress TZ=Europe/Oslo")
     if "DEFINITIONS" in os.environ:
         server.shell("muster kubectl apply --server-side -f -", Path(os.environ["DEFINITIONS"]).read_text())
-        server.shell("muster kubectl wait --for condition=Established crd --all")
+        wait_for_definitions(server)
     else:
         add_definitions(server, *KINDS)
     follow("Tasks/Ingress", "Use middlewares")

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from machines import ROOT, binaries, wait_until
 from support import packages
+from support.definitions import wait_for_definitions
 from support.enclosure import Enclosure, enclosure
 
 PAGE = (ROOT / "Sources/Manual/Tasks/MoveToEtcd.md").read_text()
@@ -85,7 +86,8 @@ def server(install: Callable[..., str], tmp_path: Path) -> Iterator[Enclosure]:
 
 def add_objects(server: Enclosure) -> None:
     server.shell(FURTHER_KEYS)
-    server.shell(f"{MUSTERS} create -f -; {MUSTERS} wait --for condition=Established crd --all", stdin=OBJECTS)
+    server.shell(f"{MUSTERS} create -f -", stdin=OBJECTS)
+    wait_for_definitions(server, MUSTERS)
     server.shell(f"{MUSTERS} create -f -", stdin=NOTE)
     server.shell(f"""head -c 900000 /dev/urandom >large; {MUSTERS} create secret generic large --from-file large
         {MUSTERS} create deployment web --image web; {MUSTERS} expose deployment web --port 80

@@ -5,6 +5,8 @@ from datetime import UTC, datetime
 from cluster import objects
 from machines import Machine, wait_until
 
+from support.definitions import wait_for_definitions
+
 WIDGETS = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -21,7 +23,7 @@ spec:
 
 def add_widgets(server: Machine) -> None:
     server.shell("muster kubectl apply -f -", stdin=WIDGETS)
-    server.shell("muster kubectl wait --for condition=Established crd/widgets.lab.example")
+    wait_for_definitions(server)
 
 
 def delete_namespace(server: Machine, name: str) -> None:

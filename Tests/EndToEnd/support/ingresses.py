@@ -5,6 +5,8 @@ import json
 from cluster import Object
 from machines import Machine
 
+from support.definitions import wait_for_definitions
+
 NGINX = "--annotation nginx.ingress.kubernetes.io"
 CREATE = "muster kubectl create ingress"
 DAEMON_SET = "muster kubectl -n kube-system get daemonset muster-ingress -o json"
@@ -40,4 +42,4 @@ def add_definitions(server: Machine, *groups: str) -> None:
     items = [definition(kind, group) for group in groups for kind in KINDS[group].split()]
     text = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
     server.shell("muster kubectl apply --server-side -f -", text)
-    server.shell("muster kubectl wait --for condition=Established crd --all")
+    wait_for_definitions(server)
