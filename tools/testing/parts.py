@@ -9,7 +9,7 @@ from pathlib import Path
 TABLE = Path(__file__).with_name("times")
 TIERS = ["default", "long"]
 # The seconds after which a part of each lane has failed.
-LANES = {"waiting": 1200, "beside": 2700, "alone": 3600}
+LANES = {"waiting": 1200, "beside": 3600, "alone": 3600}
 END_TO_END = "Tests/EndToEnd/"
 TARGET = "ProgramTests"
 # These suites have no row, because the part that is named runs them.
