@@ -51,7 +51,7 @@ class TableTests(unittest.TestCase):
         self.assertEqual(parts.parse(text), [Part("etcd")])
 
     def test_the_default_tier_ends_with_two_end_to_end_tests(self):
-        last = [part.name for part in TABLE if (part.tier, part.lane) == ("default", "alone")]
+        last = [part.name for part in TABLE if (part.tier, part.lane) == ("default", "alone") and part.is_scene]
         self.assertEqual([name.partition("::")[2] for name in last], ["test_first_application", "test_ingress_laws"])
 
     def test_the_guards_of_the_promises_are_in_the_default_tier(self):
