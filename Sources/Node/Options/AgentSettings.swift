@@ -134,7 +134,7 @@ package struct AgentSettings: Sendable {
 
 /// Versions of the program and its formats.
 package enum Version {
-  package static let program = "0.8.0"
+  package static let program = "0.9.0"
   /// The event schema of a new cluster. Nodes with different numbers do not join each other.
   package static let eventFormat = EventType.formatVersion
   /// The newest event schema that this version reads.

@@ -6,7 +6,7 @@ import Testing
 /// Three control-plane nodes and a worker, with clients that append all along.
 final class MixedCluster {
   enum InstalledVersion: String {
-    case lastRelease = "0.7.0"
+    case lastRelease = "0.8.0"
     case new
 
     var program: URL {

@@ -1,4 +1,4 @@
-// Fixtures/releases/names.txt has the names that the manual of release 0.7.0 shows. The program has
+// Fixtures/releases/names.txt has the names that the manual of release 0.8.0 shows. The program has
 // each of them, or the changelog says that it has left.
 
 import Foundation

@@ -12,7 +12,7 @@ extension Program {
       .deletingLastPathComponent().deletingLastPathComponent()
     static let fixtures = root.appending(path: "Fixtures/releases")
     /// The releases that `tools/release/record-release` recorded.
-    static let releases = (1...7).map { "0.\($0).0" }
+    static let releases = (1...8).map { "0.\($0).0" }
     /// The releases that have a datastore, arbiters and backups.
     static let releasesWithDatastore = releases.filter { $0 != "0.1.0" }
 

@@ -24,7 +24,7 @@ import Testing
 
   @Test(
     "Its certificate stays until it is due, and is then renewed",
-    arguments: ["0.5.0", "0.6.0", "0.7.0"])
+    arguments: ["0.5.0", "0.6.0", "0.7.0", "0.8.0"])
   func certificate(release: String) async throws {
     let secret: KeySecret = try recorded("Secret", by: release)
     let issued = try #require(DeliveredCertificate(secret), "muster does not know it as its own")
