@@ -48,6 +48,9 @@ enum CommandLineArguments {
         "to list backups: muster volume list. To save to that file: muster backup ./\(word)")
     }
     if let name = path.first {
+      if ["reboot", "upgrade", "volume"].contains(name), rest.contains("--delete-emptydir-data") {
+        throw ValidationError("an emptyDir does not stop \(name). Leave out --delete-emptydir-data")
+      }
       if clients.contains(name) { return path + options + rest }
       let takesNoWord = name == "config" || !commands.isEmpty && !listsWithArguments.contains(name)
       if takesNoWord, let word = rest.first, !word.hasPrefix("-") {

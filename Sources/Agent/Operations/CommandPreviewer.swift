@@ -98,6 +98,7 @@ package struct CommandPreviewer: NodeOperation {
     let drain = await drainEffects(verb, of: target)
     for warning in drain.warnings { preview.text += "  note: \(warning)\n" }
     preview.losses?.pods += drain.losses?.pods ?? []
+    preview.losses?.hostPaths = drain.losses?.hostPaths
     preview.losses?.emptyDirs += drain.losses?.emptyDirs ?? []
     if drain.losses == nil { preview.isUncertain = true }
   }
@@ -112,9 +113,21 @@ package struct CommandPreviewer: NodeOperation {
     return member.isActive && isAlive && cluster.activeCount > 1
   }
 
+  /// Returns what `muster what-if` says about the pods of a node.
+  package func podWarnings(_ verb: String, of target: String) async -> [String] {
+    guard verb == "fail" else { return await drainEffects(verb, of: target).warnings }
+    guard case .controlPlane(let node) = mode else { return [] }
+    let cluster = await node.cluster()
+    guard let member = cluster.node(matching: target), member.runs(.kubelet) else { return [] }
+    guard cluster.setup.failsOver else {
+      return ["failover is off, so the pods on \(member.name) wait for Kubernetes's timeouts"]
+    }
+    return await DrainPreview(agent).stayingPods(on: member)
+  }
+
   /// Returns the effects of the drain that a verb brings, if any. A node that is down is drained
   /// only on request.
-  package func drainEffects(_ verb: String, of target: String) async
+  private func drainEffects(_ verb: String, of target: String) async
     -> (warnings: [String], losses: Losses?)
   {
     guard case .controlPlane(let node) = mode else { return ([], Losses()) }
@@ -123,7 +136,7 @@ package struct CommandPreviewer: NodeOperation {
     let drain = DrainPreview(agent)
     if verb == "drain" { return await drain.effects(on: [member], for: .pause) }
     guard cluster.setup.failover.outages[member.id] == nil, !member.isSuspected else {
-      return ([], Losses())
+      return ([], Self.endingVerbs.contains(verb) ? await drain.losses(ofDead: member) : Losses())
     }
     if verb == "reboot" { return await drain.effects(on: [member], for: .turn) }
     guard Self.endingVerbs.contains(verb), cluster.activeCount > 1 else { return ([], Losses()) }

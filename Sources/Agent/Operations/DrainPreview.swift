@@ -6,7 +6,7 @@ import NodeKit
 import Platform
 import Rules
 
-/// Reads from Kubernetes what drains would do.
+/// Reads from Kubernetes what a drain, or the death of a machine, would do to its pods.
 struct DrainPreview: NodeOperation {
   private static let limit = Duration.seconds(3)
 
@@ -25,8 +25,27 @@ struct DrainPreview: NodeOperation {
     }
     var losses = Losses()
     losses.pods = plans.flatMap(\.lostPods).map(\.fullName)
-    losses.emptyDirs = plans.flatMap(\.lostEmptyDirs).map(\.fullName)
+    losses.hostPaths = plans.flatMap(\.uprooted).map(\.fullName)
+    if purpose == .pause { losses.emptyDirs = plans.flatMap(\.lostEmptyDirs).map(\.fullName) }
     return (plans.flatMap { $0.warnings(under: budgets) }, losses)
+  }
+
+  /// Returns a sentence for each reason for which pods would stay on a member that died.
+  func stayingPods(on member: Member) async -> [String] {
+    guard member.runs(.kubelet) else { return [] }
+    let sentences = await read { client in
+      let pods = try await client.list(Pod.on(node: member.name))
+      return StayingPods(pods, on: member.name, try await client.placement()).forecast
+    }
+    return sentences ?? ["no API server says what becomes of the pods on \(member.name)"]
+  }
+
+  /// Returns what the removal of a dead member loses, as far as that is known.
+  func losses(ofDead member: Member) async -> Losses {
+    var losses = Losses()
+    guard member.runs(.kubelet) else { return losses }
+    losses.hostPaths = await read { try await $0.podsWithData(on: member.name) }
+    return losses
   }
 
   /// Returns the budgets that hold up a node's turn in a rollout; none if that is not known.
@@ -45,10 +64,7 @@ struct DrainPreview: NodeOperation {
     -> ([DrainPlan], [PodDisruptionBudget])?
   {
     await read { client in
-      let placement = PodPlacement(
-        nodes: ObjectList(try await client.list(Node.all)),
-        claims: ObjectList(try await client.list(PersistentVolumeClaim.all)),
-        volumes: ObjectList(try await client.list(PersistentVolume.all)))
+      let placement = try await client.placement()
       let budgets = try await client.list(PodDisruptionBudget.all)
       let pods = try await client.list(names.count == 1 ? Pod.on(node: names[0]) : Pod.all)
       let byNode = Dictionary(grouping: pods, by: \.spec.nodeName)
@@ -88,5 +104,19 @@ struct DrainPreview: NodeOperation {
       }
     }
     return answer ?? nil
+  }
+}
+
+extension KubernetesClient {
+  fileprivate func placement() async throws -> PodPlacement {
+    PodPlacement(
+      nodes: ObjectList(try await list(Node.all)),
+      claims: ObjectList(try await list(PersistentVolumeClaim.all)),
+      volumes: ObjectList(try await list(PersistentVolume.all)))
+  }
+
+  /// Returns the full names of a node's pods whose successors would start without their data.
+  func podsWithData(on node: String) async throws -> [String] {
+    try await list(Pod.on(node: node)).filter(placement().leavesDataBehind).map(\.fullName)
   }
 }

@@ -145,7 +145,7 @@ struct StopCommand: AsyncParsableCommand {
     commandName: "stop", abstract: "Stop Kubernetes and all pods on this node, until muster start.",
     discussion: """
       The pods are taken out of their Services. Those of Deployments start on other nodes if they \
-      can, and have no emptyDir on disk. The command names the others. All get their preStop \
+      can. The command names the others. All get their preStop \
       hooks, SIGTERM and their grace period. To keep to disruption budgets, and to move \
       StatefulSets too, first run: muster maintenance enter NODE --drain. The agent goes on, and \
       the node keeps its vote.

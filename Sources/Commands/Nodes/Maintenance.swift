@@ -46,12 +46,15 @@ struct Maintenance: AsyncParsableCommand {
         again when the maintenance ends.
         """)
     var drain = false
-    @Flag(help: "Let the drain delete pods that no controller starts again.")
+    @Flag(help: "Let the drain delete pods that have no controller, or have data in a hostPath.")
     var force = false
-    @OptionGroup var emptyDirs: EmptyDirOption
+    @Flag(
+      name: .customLong("delete-emptydir-data"),
+      help: "Let the drain delete pods that have an emptyDir on disk. Its files are lost.")
+    var deletesEmptyDirs = false
 
     func validate() throws {
-      if !drain, force || emptyDirs.deletes {
+      if !drain, force || deletesEmptyDirs {
         throw ValidationError("--force and --delete-emptydir-data need --drain")
       }
     }
@@ -61,14 +64,14 @@ struct Maintenance: AsyncParsableCommand {
         return try await ConfirmationOptions.printPreview(
           drain ? "drain" : "maintenance", node, agent)
       }
-      if drain, !force || !emptyDirs.deletes { try await requireNoLosses() }
+      if drain, !force || !deletesEmptyDirs { try await requireNoLosses() }
       let shortfall = try await submit(
         node, enter: true, duration: duration, reason: reason, agent, timeout)
       if drain { try await drainNode() }
       if let shortfall { throw ExitCode(shortfall) }
     }
 
-    /// Refuses what `kubectl drain` refuses, and names the same flags.
+    /// Refuses what `kubectl drain` refuses, with the same flags, and to part a pod from its data.
     private func requireNoLosses() async throws {
       let preview = try await ConfirmationOptions.preview(
         "drain", node, nil, agent, timeout: .seconds(30))
@@ -77,10 +80,17 @@ struct Maintenance: AsyncParsableCommand {
           "no API server answers", flag: "--force --delete-emptydir-data")
       }
       var losses = Losses()
-      if !force { losses.pods = preview.losses?.pods ?? [] }
-      if !emptyDirs.deletes { losses.emptyDirs = preview.losses?.emptyDirs ?? [] }
-      let flags = [("--force", losses.pods), ("--delete-emptydir-data", losses.emptyDirs)]
-      try losses.requireNone(orAdd: flags.filter { !$1.isEmpty }.map(\.0).joined(separator: " "))
+      var flags: [String] = []
+      if !force {
+        losses.pods = preview.losses?.pods ?? []
+        losses.hostPaths = preview.losses?.hostPaths
+        if !losses.isEmpty { flags.append("--force") }
+      }
+      if !deletesEmptyDirs {
+        losses.emptyDirs = preview.losses?.emptyDirs ?? []
+        if !losses.emptyDirs.isEmpty { flags.append("--delete-emptydir-data") }
+      }
+      try losses.requireNone(orAdd: flags.joined(separator: " "))
     }
 
     private func drainNode() async throws {

@@ -19,25 +19,15 @@ struct RolloutOptions: ParsableArguments {
   var reason = ""
 
   func begin(
-    _ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil, deletesEmptyDirs: Bool = false,
+    _ plan: RolloutPlan, _ agent: LocalAgent, isDryRun: Bool? = nil,
     unchanged: (String) -> Void = Terminal.noteUnchanged
   ) async throws {
     var plan = plan
     plan.isForced = force
     let isDryRun = isDryRun ?? dryRun
-    var request = RolloutRequest(.begin(plan, isDryRun: isDryRun), reason: reason)
-    // A dry run names those pods.
-    request.deletesEmptyDirs = deletesEmptyDirs || isDryRun
+    let request = RolloutRequest(.begin(plan, isDryRun: isDryRun), reason: reason)
     try await agent.follow(request, unchanged: unchanged)
   }
-}
-
-/// The flag of `kubectl drain`, for the commands that delete pods on a node which stays.
-struct EmptyDirOption: ParsableArguments {
-  @Flag(
-    name: .customLong("delete-emptydir-data"),
-    help: "Also delete pods that have an emptyDir on disk. Its files are lost.")
-  var deletes = false
 }
 
 extension LocalAgent {
@@ -115,7 +105,6 @@ struct RebootCommand: AsyncParsableCommand {
   @Flag(help: "Only those whose operating system asks for a reboot.")
   var ifRequired = false
   @OptionGroup var options: RolloutOptions
-  @OptionGroup var emptyDirs: EmptyDirOption
 
   func validate() throws {
     guard all == nodes.isEmpty else {
@@ -127,10 +116,7 @@ struct RebootCommand: AsyncParsableCommand {
     let action = RolloutRequest.Action.reboot(
       nodes: all ? nil : nodes, ifRequired: ifRequired, isForced: options.force,
       isDryRun: options.dryRun)
-    var request = RolloutRequest(action, reason: options.reason)
-    // A dry run names those pods.
-    request.deletesEmptyDirs = emptyDirs.deletes || options.dryRun
-    try await agent.follow(request)
+    try await agent.follow(RolloutRequest(action, reason: options.reason))
   }
 }
 

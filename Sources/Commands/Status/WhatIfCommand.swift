@@ -85,7 +85,7 @@ struct WhatIfCommand: AsyncParsableCommand {
         try await simulate(change, onPast: state, reader)
       }
     if moment.at == nil { finding.steps += await Self.volumeSteps(of: finding, reader) }
-    if moment.at == nil, let (verb, nodes) = change.drains {
+    if moment.at == nil, let (verb, nodes) = change.endsPods(losing: finding.lostNodes) {
       for node in nodes {
         finding.steps += await reader.drainWarnings(verb, of: node).map { "note: \($0)" }
       }
@@ -107,9 +107,10 @@ struct WhatIfCommand: AsyncParsableCommand {
 }
 
 extension WhatIfChange {
-  /// The verb of a change that drains nodes, and their names.
-  fileprivate var drains: (verb: String, nodes: [String])? {
+  /// Returns the verb of a change that ends the pods of some nodes, and their names.
+  fileprivate func endsPods(losing lost: [String]) -> (verb: String, nodes: [String])? {
     switch self {
+    case .fail, .loseZone: ("fail", lost)
     case .leave(let node): ("leave", [node])
     case .remove(let node), .removeNode(let node, _, _): ("remove", [node])
     case .reboot(let nodes): ("reboot", nodes)

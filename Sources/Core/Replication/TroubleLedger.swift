@@ -48,7 +48,9 @@ struct TroubleLedger: Sendable {
     for trouble in current { noteFailure(trouble, for: step) }
     let failingKeys = Set(current.map(\.key))
     for (key, entry) in entries where !failingKeys.contains(key) {
-      let isHidden = entry.trouble.node.map(silent.contains) == true && state.troubles[key] != nil
+      let isHidden =
+        entry.trouble.node.map(silent.contains) == true && state.troubles[key] != nil
+        && !ConditionID.ofDeadMachine.contains(key.condition)
       entries[key]?.end = isHidden ? nil : entry.end ?? now
     }
     return entries.keys.sorted().compactMap { event(for: $0, in: state, at: now) }

@@ -168,7 +168,7 @@ extension Alert {
     if isOne(of: "all-programs", .components, .podNetwork) { return 1 }
     if isOne(of: .fence, .volumeReach, .volumeData) { return 2 }
     // Its advice is a fence, after which the alerts above have the next step.
-    return isOne(of: .deadDisk) ? 3 : 4
+    return isOne(of: .deadDisk, .stayingPods) ? 3 : 4
   }
 
   /// Its texts come from other programs and nodes, and go to terminals and into metrics.

@@ -98,8 +98,6 @@ package struct RolloutRequest: Codable, Sendable {
 
   package var action: Action
   package var reason: String
-  /// Whether its drains may evict pods that have an `emptyDir`.
-  package var deletesEmptyDirs: Bool?
 
   package init(_ action: Action, reason: String = "") {
     self.action = action

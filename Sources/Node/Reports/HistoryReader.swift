@@ -211,8 +211,8 @@ package struct HistoryReader: Sendable {
     return try await LocalClient(directory).call(route, timeout: .seconds(15)).localRefusal
   }
 
-  /// Returns what the drain of a node would do to its pods; nothing if no agent runs.
-  /// - Parameter verb: `leave`, `remove` or `reboot`.
+  /// Returns what a change would do to the pods of a node; nothing if no agent runs.
+  /// - Parameter verb: `leave`, `remove`, `reboot` or `fail`.
   package func drainWarnings(_ verb: String, of node: String) async -> [String] {
     guard let directory, position != nil else { return [] }
     let route = API.drainPlan.with(.suppose, verb).with(.node, node)

@@ -43,16 +43,12 @@ import Testing
     #expect(agents.log.cluster.lastIndex > index)
   }
 
-  @Test("A reboot deletes the files of an emptyDir only with its flag")
+  @Test("An emptyDir stops no reboot, and is named")
   func emptyDir() async throws {
     let agents = FakeAgents(servers: 3)
     agents[1].state.withLock { $0.hasEmptyDir = true }
-    var request = RolloutRequest(.check(RolloutPlan(.reboot)))
-    let error = await #expect(throws: Failure.self) {
-      try await RolloutOperation(agents[1]).run(request, actor: "root")
-    }
-    #expect(error?.message.hasSuffix("add --delete-emptydir-data") == true)
-    request.deletesEmptyDirs = true
-    try await RolloutOperation(agents[1]).run(request, actor: "root")
+    let checker = RolloutChecker(node: agents[1])
+    let notes = try await checker.check(RolloutPlan(.reboot), withFiles: false).notes
+    #expect(notes.contains("note: the emptyDir of shop/cache"))
   }
 }

@@ -10,6 +10,22 @@ from support.checks import expect, refused, require, require_in_time
 
 # Each pod appends its id to one file that all machines share.
 LEDGER = """
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: ledger}
+spec:
+  storageClassName: shared
+  accessModes: [ReadWriteOnce]
+  capacity: {storage: 1Gi}
+  local: {path: /shared}
+  nodeAffinity:
+    required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/os, operator: In, values: [linux]}]}]}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: ledger}
+spec: {storageClassName: shared, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: ledger}
@@ -19,7 +35,7 @@ spec:
     metadata: {labels: {app: ledger}}
     spec:
       terminationGracePeriodSeconds: 1
-      volumes: [{name: shared, hostPath: {path: /shared}}]
+      volumes: [{name: shared, persistentVolumeClaim: {claimName: ledger}}]
       containers:
         - name: ledger
           image: busybox:lab
@@ -75,7 +91,11 @@ def test_fence(cluster: Cluster) -> None:
     asked = cluster.witness(machine)
     machine.unplug()
     every = [each for each in cluster.servers if each is not machine]
-    wait_until("the hook's failure", lambda: any("exit code 3" in each.shell("muster status") for each in every), 90, 2)
+
+    def has_failed() -> bool:
+        return any("exit code 3" in each.shell("muster status") for each in every)
+
+    wait_until("the hook's failure", has_failed, seconds=420, pause=2)
     require("a hook that fails moves nothing", len(writers()) == 2)
     (shared / "broken").unlink()
     wait_until("the hook", (request := shared / f"off-{machine.name}").exists, seconds=90)
@@ -86,7 +106,7 @@ def test_fence(cluster: Cluster) -> None:
     cluster.wait_until_whole(asked, more_pods=1)
     expect("the taints are gone", asked, "muster kubectl get nodes -o jsonpath='[{..taints}]'", "[]")
     require("the file has had one writer at a time", len(writers()) == len(set(writers())) == 3)
-    asked.shell("muster kubectl delete statefulset ledger")
+    asked.shell("muster kubectl delete statefulset/ledger pvc/ledger pv/ledger")
     for server in cluster.servers:
         server.shell("rm /var/lib/muster/fence")
     cluster.wait_until_whole(asked)

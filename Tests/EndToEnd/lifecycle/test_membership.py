@@ -111,7 +111,7 @@ def test_remove_node(cluster: Cluster) -> None:
 
 @pytest.mark.shape(PAIR)
 def test_stop_keeps_files(cluster: Cluster) -> None:
-    """A pod that could move stays on a node that stops, and finds the files of its emptyDir again."""
+    """With --no-move, a pod stays on a node that stops, and finds the files of its emptyDir again."""
     server, worker = cluster.machines[0], cluster.worker
     pod = objects(server, "deployments --field-selector metadata.name=web")[0]["spec"]["template"]["spec"]
     pod |= {"affinity": None, "volumes": [{"name": "scratch", "emptyDir": {}}]}
@@ -124,7 +124,7 @@ def test_stop_keeps_files(cluster: Cluster) -> None:
     inside = "muster kubectl exec deployment/cache -- /busybox"
     server.shell(f"{inside} sh -c 'echo kept >/scratch/note'")
 
-    said = cluster.type(worker, "muster stop")
+    said = cluster.type(worker, "muster stop --no-move")
     require("the command names the pod", "do not move, and are down: default/cache-" in said)
     worker.shell("muster start")
     wait_until("the container to run again", lambda: server.shell(f"{inside} echo running"), pause=1)

@@ -77,16 +77,16 @@ extension ControllerCase {
       result.summary.first == "these pods do not move, and are down: shop/a, shop/db, shop/local")
   }
 
-  @Test("A pod with files in an emptyDir is not deleted")
-  func keepsFiles() async throws {
+  @Test("A pod with an emptyDir moves like any other")
+  func emptyDir() async throws {
     var pod = Pod(named: "cache", in: "shop")
     pod.metadata.ownerReferences = [.init(kind: "ReplicaSet")]
     pod.spec.nodeName = "n2"
     try bench.api.put(pod, with: #"{"spec": {"volumes": [{"name": "v", "emptyDir": {}}]}}"#)
     try await bench.settle()
     let result = try await withdraw(movesPods: true)
-    #expect(bench.api.writes.filter { $0.hasPrefix("delete") } == ["delete pods a"])
-    #expect(result.summary[1].hasSuffix("are down: shop/cache, shop/db, shop/local"))
+    #expect(result.summary[0].hasSuffix("start on other nodes: shop/a, shop/cache"))
+    #expect(result.summary[1].hasSuffix("are down: shop/db, shop/local"))
   }
 
   @Test("A budget is named if it allows fewer disruptions than pods end", arguments: [3, 4])

@@ -24,9 +24,8 @@ package protocol RolloutAccess: ActingNode {
   func checkFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String]
   /// Tries a new target for backups, and fetches what add-ons need. Returns notes, too.
   func prepareFeatures(for plan: RolloutPlan, in cluster: Cluster) async throws -> [String]
-  /// Returns what the drains of these members would do to their pods. The losses are nil if they
-  /// are not known.
-  func drainEffects(on members: [Member]) async -> (warnings: [String], losses: Losses?)
+  /// Returns what the drains of these members would do to their pods.
+  func drainWarnings(on members: [Member]) async -> [String]
   /// Returns the budgets that hold up a member's drain; none if it is not being drained.
   func drainObstacles(of member: Member) async -> [String]
 

@@ -12,8 +12,6 @@ struct RolloutChecker {
   private static let fetchTimeout = Duration.seconds(7200)
 
   let node: any RolloutAccess
-  /// Whether drains may evict pods that have an `emptyDir`.
-  var deletesEmptyDirs = false
 
   /// - Parameter withFiles: has the control-plane nodes store the plan's files now, so that none is
   ///   used before a majority has it.
@@ -31,11 +29,9 @@ struct RolloutChecker {
     plan.machines?.removeAll { verdict.leftOut.contains(NodeID($0.id)) }
 
     let drained = RolloutRules.drained(by: plan, upgradingTo: verdict.release, in: cluster)
-    let drains = await node.drainEffects(on: drained)
-    if !deletesEmptyDirs { try drains.losses?.requireNone(orAdd: "--delete-emptydir-data") }
-
+    let warnings = await node.drainWarnings(on: drained)
     if withFiles { notes += try await node.prepareFeatures(for: plan, in: cluster) }
-    notes += drains.warnings.map { "note: \($0)" }
+    notes += warnings.map { "note: \($0)" }
     return (plan, notes + RolloutRules.notes(about: plan, in: cluster))
   }
 

@@ -8,7 +8,7 @@ import Projections
 package struct RolloutOperation: Sendable {
   private let node: any RolloutAccess
   private let report: ProgressHandler
-  private var checker: RolloutChecker
+  private let checker: RolloutChecker
 
   package init(_ node: any RolloutAccess, report: @escaping ProgressHandler = { _ in }) {
     self.node = node
@@ -18,12 +18,6 @@ package struct RolloutOperation: Sendable {
 
   /// Carries out one of these commands.
   package func run(_ request: RolloutRequest, actor: String) async throws {
-    var operation = self
-    operation.checker.deletesEmptyDirs = request.deletesEmptyDirs == true
-    try await operation.carryOut(request, actor: actor)
-  }
-
-  private func carryOut(_ request: RolloutRequest, actor: String) async throws {
     let replica = try node.replica(to: "change all nodes")
     let before = try await node.confirmedCluster(to: "change all nodes")
     var reporter = RolloutReporter(node, replica, report: report)

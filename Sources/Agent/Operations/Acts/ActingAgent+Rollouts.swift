@@ -45,8 +45,8 @@ extension ActingAgent: RolloutAccess {
     return notes + (try await AddOnEnabler(agent).prepare(plan, in: cluster))
   }
 
-  func drainEffects(on members: [Member]) async -> (warnings: [String], losses: Losses?) {
-    await DrainPreview(agent).effects(on: members, for: .turn)
+  func drainWarnings(on members: [Member]) async -> [String] {
+    await DrainPreview(agent).effects(on: members, for: .turn).warnings
   }
 
   func drainObstacles(of member: Member) async -> [String] {

@@ -52,8 +52,7 @@ extension Routes {
       },
       answer(API.drainPlan) { call in
         let verb = call.query[.suppose] ?? ""
-        return await CommandPreviewer(agent).drainEffects(verb, of: call.query[.node] ?? "")
-          .warnings
+        return await CommandPreviewer(agent).podWarnings(verb, of: call.query[.node] ?? "")
       },
       answer(API.flags) { call in
         guard let component = call.query[.component].flatMap(Component.init) else {

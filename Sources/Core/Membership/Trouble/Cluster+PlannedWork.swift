@@ -14,7 +14,7 @@ extension Trouble {
     server, worker, away, health, "datastore", "components", "workloads", "pod-network",
     "pod-ranges", "start-probe", "network-probe", "member-probe", "service-probe", "service-rules",
     "policy-rules", "policy-updates", "local-images", "own-address", "volume-reach", "fence",
-    "pod-encryption",
+    "pod-encryption", "staying-pods",
   ]
   /// The conditions that fail anywhere in a cluster whose servers are all absent.
   fileprivate static let apiConditions: Set<String> = [

@@ -30,10 +30,15 @@ package struct ConditionID: Hashable, Sendable, ExpressibleByStringLiteral {
   package static let fence: ConditionID = .init("fence", kind: Alert.failover)
   /// The machine of a volume is down.
   package static let volumeReach: ConditionID = .init("volume-reach", kind: Alert.failover)
+  /// Pods stay on a machine that is down.
+  package static let stayingPods: ConditionID = .init("staying-pods", kind: Alert.failover)
   /// A node can read none of its volumes.
   package static let deadDisk: ConditionID = "dead-disk"
   /// The directory of a volume is lost.
   package static let volumeData: ConditionID = "volume-data"
   /// Kubernetes's controllers are at work, and no pod waits for the cluster.
   package static let workloads: ConditionID = "workloads"
+
+  /// The names of those with which the leader says what waits for a dead machine.
+  package static let ofDeadMachine: [String] = [fence, volumeReach, stayingPods].map(\.name)
 }

@@ -6,6 +6,8 @@ import Projections
 struct OutageHandler: Sendable {
   private static let nodeMessage = "muster found the machine down"
   private static let hookInterval = Duration.seconds(30)
+  /// How long a machine may take to boot, unless its claims name another time.
+  private static let bootTime = Duration.seconds(300)
   /// The time between two rounds of deletions, without and with a fence.
   private static let replacementInterval = Duration.seconds(10)
   private static let fenceInterval = Duration.seconds(1)
@@ -55,12 +57,13 @@ struct OutageHandler: Sendable {
     }
     let diverts = !isAlive && !OutageJudge.mayBeAway(member.id, in: pass.cluster)
     let replaces = diverts && pass.hasPassed(graceEnd)
-    let byRule = Self.byRule(pods, &pass)
-    // The hook would cut the power of a machine that boots, and nothing would switch it on again.
+    var staying = sorted(pods, &pass)
+    if replaces { staying?.holdForWebhooks(&pass) }
     let isExcused = pass.cluster.excusesAbsence(
       of: member.id, since: outage.since, at: pass.situation.wallTime)
-    let waiting = byRule[.waitsForFence] ?? []
-    askForFence(outage, waiting, restores, mayRunHook: replaces && !isExcused, &pass)
+    let mayRunHook = replaces && !isExcused && hasHadTimeToBoot(restores, &pass)
+    askForFence(outage, staying?[.waitsForFence] ?? [], restores, mayRunHook: mayRunHook, &pass)
+    if diverts, let alert = staying?.alert { pass.alerts.append(alert) }
     guard diverts, let nodes = pass.list(Node.all) else { return }
     // The taint comes first if it can, or the new pods might be given the same node.
     var awaitsTaint = false
@@ -70,20 +73,16 @@ struct OutageHandler: Sendable {
     }
     divertTraffic(from: pods, &pass)
     guard replaces, !awaitsTaint else { return }
-    let replaceable = pass.replaceable(among: byRule[.isReplaced] ?? [])
-    for pod in paced(replaceable, by: Self.replacementInterval, &pass) {
+    for pod in paced(staying?[.isReplaced] ?? [], by: Self.replacementInterval, &pass) {
       pass.change("delete the pod \(pod.fullName) on \(member.name)", .write(.delete, pod))
     }
   }
 
   /// Leaves out the pods with claims while the volumes are not known.
-  private static func byRule(_ pods: ObjectList<Pod>, _ pass: inout ControllerPass)
-    -> [PodFailoverRule: [Pod]]
-  {
+  private func sorted(_ pods: ObjectList<Pod>, _ pass: inout ControllerPass) -> StayingPods? {
     var known = Array(pods)
     if pass.placement(for: known) == nil { known.removeAll { !$0.claims.isEmpty } }
-    guard let placement = pass.placement(for: known) else { return [:] }
-    return Dictionary(grouping: known, by: placement.failover)
+    return pass.placement(for: known).map { StayingPods(known, on: member.name, $0) }
   }
 
   /// A machine that is known to be off.
@@ -162,41 +161,67 @@ struct OutageHandler: Sendable {
 
   // MARK: What needs the operator
 
+  /// That time does not run without a quorum: machines that lost their power together come back one
+  /// after the other.
+  private func hasBeenDown(for time: Duration, _ pass: inout ControllerPass) -> Bool {
+    pass.hasPassed(start + max(.zero, time - OutageJudge.downAfter))
+  }
+
+  /// Nothing switches a machine on again that the hook has cut while it booted. So it gets the
+  /// longest time that one of its volumes asks for, but no more than a reboot may take.
+  private func hasHadTimeToBoot(_ restores: [AutomaticRestore], _ pass: inout ControllerPass)
+    -> Bool
+  {
+    guard let volumes = pass.list(PersistentVolume.allManaged) else { return false }
+    let times = volumes.claims(on: member.name).map { claim in
+      restores.first { $0.isComing && $0.claims.contains(claim) }?.delay ?? Self.bootTime
+    }
+    return hasBeenDown(for: min(times.max() ?? Self.bootTime, Trouble.absenceLimit), &pass)
+  }
+
   /// Names the pods and claims that wait for a fence, and has the hook switch their machine off.
   private func askForFence(
     _ outage: Outage, _ pods: [Pod], _ restores: [AutomaticRestore], mayRunHook: Bool,
     _ pass: inout ControllerPass
   ) {
-    let coming = restores.filter { [.wait, .fence].contains($0.step) }
-    let claims = coming.flatMap(\.claims)
+    let claims = restores.filter(\.isComing).flatMap(\.claims)
     var waiting: [String] = []
     if !pods.isEmpty { waiting.append("\(shortList(pods.map(\.fullName))) cannot run elsewhere") }
     if !claims.isEmpty { waiting.append("muster does not restore \(shortList(claims)) elsewhere") }
     guard !waiting.isEmpty else { return }
 
     var text = waiting.joined(separator: ", and ") + " until \(member.name) is known to be off"
-    // That time does not run without a quorum: machines that lost their power together come back
-    // one after the other.
-    func hasBeenDown(for time: Duration) -> Bool {
-      pass.hasPassed(start + max(.zero, time - OutageJudge.downAfter))
+    var command = "muster fence \(member.name)"
+    let isOverdue = restores.contains { $0.step == .fence && hasBeenDown(for: $0.delay, &pass) }
+    let endangered = podsWithData(&pass)
+    if let endangered, !endangered.isEmpty {
+      let names = shortList(endangered.map(\.fullName))
+      text += " (a fence also starts \(names) elsewhere, without the data in its hostPath)"
+      command += " --force"
+    } else if mayRunHook, endangered != nil, !pods.isEmpty || isOverdue {
+      if let problem = runHook(outage, &pass) { text += " (\(problem))" }
     }
-    let isOverdue = coming.contains { $0.step == .fence && hasBeenDown(for: $0.delay) }
-    // A machine that is cut while it boots stays off, and all these claims lose writes. So it gets
-    // the longest of their times, but no claim holds the others up for longer than a reboot may.
-    let mayBoot = coming.contains { !hasBeenDown(for: min($0.delay, Trouble.absenceLimit)) }
-    if mayRunHook, !mayBoot, !pods.isEmpty || isOverdue {
-      let errand = FailoverErrand.switchOff(member.id, outage: outage.index)
-      switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
-      case .switchedOff:
-        let event = FailoverEvent.fenced(member.id, outage: outage.index)
-        pass.change("record that \(member.name) is off", .record(.failover(event)))
-      case .notSwitchedOff(let problem?): text += " (\(problem))"
-      default: break
-      }
-    }
-    let command = "muster fence \(member.name)"
     pass.alerts.append(
       Alert(.fence, of: member.name, text: "\(text). If it is: \(command)", fix: command))
+  }
+
+  /// Returns the pods that a fence would start without their data; nil while that is not known.
+  private func podsWithData(_ pass: inout ControllerPass) -> [Pod]? {
+    guard let pods = pass.list(Pod.on(node: member.name)) else { return nil }
+    return pass.placement(for: pods).map { pods.filter($0.leavesDataBehind) }
+  }
+
+  /// - Returns: why the hook has not switched the machine off, if it has said so.
+  private func runHook(_ outage: Outage, _ pass: inout ControllerPass) -> String? {
+    let errand = FailoverErrand.switchOff(member.id, outage: outage.index)
+    switch pass.ask("switch \(member.name) off", errand, every: Self.hookInterval)?.result {
+    case .switchedOff:
+      let event = FailoverEvent.fenced(member.id, outage: outage.index)
+      pass.change("record that \(member.name) is off", .record(.failover(event)))
+      return nil
+    case .notSwitchedOff(let problem): return problem
+    case nil: return nil
+    }
   }
 
   private func warnOfVolumes(_ restores: [AutomaticRestore], _ pass: inout ControllerPass) {

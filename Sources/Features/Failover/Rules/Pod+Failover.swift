@@ -19,9 +19,15 @@ extension Pod {
 }
 
 /// How a pod gets off a machine that is down, but may still run it.
-enum PodFailoverRule {
-  /// muster leaves it to Kubernetes.
-  case stays
+enum PodFailoverRule: Hashable {
+  /// Why muster leaves a pod to Kubernetes.
+  enum Reason: CaseIterable {
+    case localVolume, hostPath, noOtherNode, webhook, toleration, otherController, noController
+  }
+
+  /// It belongs to the node, has finished, or is replaced already.
+  case needsNothing
+  case stays(Reason)
   /// A second copy does no harm, so muster deletes it.
   case isReplaced
   /// It may run elsewhere only once the machine is known to be off.
@@ -30,18 +36,21 @@ enum PodFailoverRule {
 
 extension PodPlacement {
   func failover(of pod: Pod) -> PodFailoverRule {
-    guard pod.hasController, !pod.isOfNode, !pod.hasFinished, hasOtherPlace(for: pod) else {
-      return .stays
+    guard !pod.isOfNode, !pod.hasFinished else { return .needsNothing }
+    guard pod.hasController else { return .stays(.noController) }
+    guard !hasLocalVolume(pod) else { return .stays(.localVolume) }
+    // Its successor would find an empty directory, or one in which the old pod still writes.
+    guard !hasDataOnMachine(pod) else {
+      return pod.hasSuccessor ? .needsNothing : .stays(.hostPath)
     }
+    guard hasOtherPlace(for: pod) else { return .stays(.noOtherNode) }
     // Kubernetes replaces a StatefulSet's pod only once it is gone, whatever its volumes are.
     if needsOneWriter(pod) || pod.metadata.isOwned(by: "StatefulSet") {
-      return pod.endsWithFence ? .waitsForFence : .stays
+      return pod.endsWithFence ? .waitsForFence : .stays(.toleration)
     }
-    // Its successor would find an empty directory, or one in which the old pod still writes.
-    guard !hasDataOnMachine(pod) else { return .stays }
-    // The files of an `emptyDir` are still there if the machine comes back in time.
-    guard !pod.hasEmptyDir else { return .stays }
-    return pod.isReplica && pod.hasUsualTolerations && !pod.metadata.isEnding ? .isReplaced : .stays
+    guard !pod.metadata.isEnding else { return .needsNothing }
+    guard pod.hasUsualTolerations else { return .stays(.toleration) }
+    return pod.isReplica ? .isReplaced : .stays(.otherController)
   }
 }
 

@@ -55,7 +55,27 @@ package struct PodPlacement: Sendable {
   /// Returns whether a pod may have its data in a `hostPath`. The scheduler does not know that such
   /// a directory is empty on other nodes.
   func hasDataOnMachine(_ pod: Pod) -> Bool {
-    pod.writesToMachine || boundVolumes(of: pod).contains { $0.spec.hostPath != nil }
+    pod.writesToMachine
+      || boundVolumes(of: pod).contains { $0.spec.hostPath?.mayHaveData == true }
+  }
+
+  /// Returns whether the end of a pod would start its successor without such data. Another node
+  /// counts in any state, since the successor waits for it.
+  package func leavesDataBehind(_ pod: Pod) -> Bool {
+    guard pod.hasController, !pod.isOfNode, !pod.hasFinished, !pod.hasSuccessor,
+      hasDataOnMachine(pod)
+    else { return false }
+    let bound = boundVolumes(of: pod)
+    return nodes.contains { node in
+      node.fullName != pod.spec.nodeName && pod.selects(node)
+        && bound.allSatisfy { $0.isAvailable(on: node) }
+    }
+  }
+
+  /// Returns whether a pod has a volume that no other node can mount.
+  func hasLocalVolume(_ pod: Pod) -> Bool {
+    let others = nodes.filter { $0.fullName != pod.spec.nodeName }
+    return boundVolumes(of: pod).contains { !others.contains(where: $0.isAvailable) }
   }
 
   /// Returns whether two copies of a pod could damage its data. An unknown claim counts as such.
@@ -102,6 +122,9 @@ extension Pod {
 
   /// Whether it would be gone but for a finalizer, which its author may never remove.
   var isOnlyKept: Bool { metadata.deletionGracePeriodSeconds == 0 && !metadata.finalizers.isEmpty }
+
+  /// Whether its controller has replaced it already. A ReplicaSet does not wait for its end.
+  var hasSuccessor: Bool { isReplica && metadata.isEnding }
 
   /// Whether it is one of interchangeable copies, as those of a Deployment are.
   var isReplica: Bool { ["ReplicaSet", "ReplicationController"].contains(where: metadata.isOwned) }

@@ -3,10 +3,13 @@
 /// A person vouches that a machine is off.
 package struct FenceRequest: Codable, Sendable {
   package var target: String
+  /// Whether pods may start elsewhere without the data in their `hostPath`.
+  package var isForced: Bool
   package var reason: String
 
-  package init(target: String, reason: String) {
+  package init(target: String, isForced: Bool, reason: String) {
     self.target = target
+    self.isForced = isForced
     self.reason = reason
   }
 }

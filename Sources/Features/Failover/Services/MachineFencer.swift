@@ -151,6 +151,7 @@ package struct MachineFencer: NodeOperation {
     let hasDeadDisk = agent.failover.signs.value.deadDisks.contains(member.id)
     let silence =
       hasDeadDisk ? .zero : try await requireSilence(of: member, node, isDown: outage != nil)
+    if !request.isForced { try await requireNoDataLeft(on: member) }
     if outage == nil {
       let since = Timestamp.now - .seconds(silence.wholeSeconds)
       // The leader may have been first.
@@ -167,6 +168,22 @@ package struct MachineFencer: NodeOperation {
       + ". When \(hasDeadDisk ? "its disk works" : "it is switched on") again, it comes back by "
       + "itself.\n"
       + (claims.isEmpty ? "" : "For which of those PVCs muster restores, see: muster status\n")
+  }
+
+  /// A fence ends all pods of a machine, also those whose data is only there.
+  private func requireNoDataLeft(on member: Member) async throws {
+    let forced = "muster fence \(member.name) --force"
+    let pods: [String]
+    do { pods = try await agent.kubernetes.podsWithData(on: member.name) } catch {
+      throw Failure(
+        "nothing was changed, since no API server says whether pods have data in a hostPath of "
+          + "\(member.name) (\(error)). Repeat the command; if none has: \(forced)", .timedOut)
+    }
+    guard !pods.isEmpty else { return }
+    throw Failure(
+      "nothing was changed, since \(escapedForDisplay(shortList(pods))) would start elsewhere "
+        + "without the data in a hostPath of \(member.name). If all nodes share that directory, or "
+        + "once you have scaled that workload to 0: \(forced)", .dangerous)
   }
 
   /// Looks for a machine until it has been silent for long enough, and returns for how long.

@@ -120,7 +120,7 @@ extension Trouble {
     }
     guard other.followsFromAbsence, other.node == node, other.key != key else { return false }
     // These say that applications wait for the owner.
-    if [ConditionID.fence, .volumeReach].map(\.name).contains(other.key.condition) { return false }
+    if ConditionID.ofDeadMachine.contains(other.key.condition) { return false }
     return isSilence || isAboutComponents && !isProbe && other.isProbe
   }
 }

@@ -53,8 +53,10 @@ package struct OwnerMessage: Equatable, Sendable {
   /// In bytes. With these, a text stays below the 4 KiB of ntfy and Telegram.
   private static let causeLimit = 100
   private static let lineLimit = 620
-  /// How many new concerns get their whole causes and fixes.
-  private static let detailLimit = 2
+  private static let chatLimit = 4096
+  /// How many new concerns get their whole causes and fixes, and the bytes that they have for it. A
+  /// dead machine has up to four: itself, its volumes, a fence, and the pods that stay.
+  private static let detailLimit = (count: 4, bytes: 4 * lineLimit)
 
   package let news: News
   /// The cluster's id and name, and the name of the node that sends.
@@ -102,25 +104,32 @@ package struct OwnerMessage: Equatable, Sendable {
 
   /// A few printable lines.
   package var text: String {
-    let detailed = news.new.prefix(Self.detailLimit)
-    let details = detailed.flatMap { concern in
-      let trouble = concern.trouble
-      return ["For \(Age(max(.zero, time - trouble.since))): \(trouble.cause)."]
-        + (trouble.fix.isEmpty ? [] : ["To fix it: \(trouble.fix)"])
+    var room = Self.detailLimit.bytes
+    let detailed = news.new.prefix(Self.detailLimit.count).prefix { concern in
+      room -= lines(about: concern).joined().utf8.count
+      return room >= 0
     }
+    let details = detailed.flatMap(lines(about:))
     let others = news.open.filter { !detailed.contains($0) }.map { Self.brief($0.trouble.cause) }
     let over = news.over.map { incident in
       let doubt = incident.isBeginningExact ? "" : "up to "
       return "\(Self.brief(incident.cause)) (\(doubt)\(Age(incident.duration)))"
     }
-    let lines = [
+    let rest = [
       news.state == .test ? "Messages about trouble will arrive here." : nil,
       others.isEmpty ? nil : "Still open: \(others.joined(separator: "; ")).",
       over.isEmpty ? nil : "Over: \(over.joined(separator: "; ")).",
       id.map { "For details: muster incidents \($0)" }, "Sent by \(sender).",
     ]
-    return (details + lines.compactMap(\.self)).map { Self.line($0, upTo: Self.lineLimit) }
+    return (details + rest.compactMap(\.self).map { Self.line($0, upTo: Self.lineLimit) })
       .joined(separator: "\n")
+  }
+
+  private func lines(about concern: Concern) -> [String] {
+    let trouble = concern.trouble
+    let cause = "For \(Age(max(.zero, time - trouble.since))): \(trouble.cause)."
+    let lines = trouble.fix.isEmpty ? [cause] : [cause, "To fix it: \(trouble.fix)"]
+    return lines.map { Self.line($0, upTo: Self.lineLimit) }
   }
 
   /// The message for programs. Slack and Telegram show `text`, and Discord shows `content`.
@@ -132,7 +141,8 @@ package struct OwnerMessage: Equatable, Sendable {
       ("id", id.map { .number($0) } ?? .null), ("cluster", .string(cluster)),
       ("name", .string(name)), ("sender", .string(sender)), ("title", .string(title)),
       ("message", .string(text)), ("incident", incident?.row ?? .null),
-      ("ended", .array(news.over.map { .number($0.id) })), ("text", .string(chat)),
+      ("ended", .array(news.over.map { .number($0.id) })),
+      ("text", .string(String(chat.unicodeScalars.prefix(Self.chatLimit)))),
       ("content", .string(String(chat.unicodeScalars.prefix(2000)))),
       ("allowed_mentions", .object([("parse", .array([]))])),
     ])

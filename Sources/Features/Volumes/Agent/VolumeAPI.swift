@@ -33,8 +33,6 @@ package struct VolumeChange: Codable, Sendable {
   package var snapshot: String?
   /// Whether a move takes the directory that the node has, in place of the data in use.
   package var usesFolder: Bool?
-  /// Whether it may delete pods that have an `emptyDir`.
-  package var deletesEmptyDirs: Bool?
   package var isDryRun: Bool = false
   package var isForced: Bool = false
   package var reason: String = ""

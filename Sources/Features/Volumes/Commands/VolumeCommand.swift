@@ -166,7 +166,6 @@ struct TransferOptions: ParsableArguments {
       "Go on although a pod would not come back or leaves a hostPath behind, or the node seems "
         + "to lack room."))
   var force = false
-  @OptionGroup var emptyDirs: EmptyDirOption
   @Option(help: .reason)
   var reason = ""
 
@@ -174,8 +173,6 @@ struct TransferOptions: ParsableArguments {
     var change = VolumeChange(action, claims: claims.map(VolumeCommand.fullName))
     change.isDryRun = dryRun
     change.isForced = force
-    // A dry run names those pods.
-    change.deletesEmptyDirs = emptyDirs.deletes || dryRun
     change.reason = reason
     return change
   }

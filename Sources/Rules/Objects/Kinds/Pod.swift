@@ -83,7 +83,7 @@ package struct Pod: APIObject {
     var name: String
     var persistentVolumeClaim: Claim?
     var emptyDir: EmptyDir?
-    var hostPath: OpaqueField?
+    var hostPath: HostPathVolume?
     var iscsi: OpaqueField?
     var fc: OpaqueField?
   }
@@ -161,10 +161,10 @@ package struct Pod: APIObject {
     return spec.containers.first { $0.volumeMounts.contains { names.contains($0.name) } }?.name
   }
 
-  /// Whether a container may write to a directory of the machine, by `hostPath`.
+  /// Whether a container may write data to a directory of the machine, by `hostPath`.
   package var writesToMachine: Bool {
-    let hostPaths = spec.volumes.filter { $0.hostPath != nil }.map(\.name)
-    return spec.containers.flatMap(\.volumeMounts).contains {
+    let hostPaths = spec.volumes.filter { $0.hostPath?.mayHaveData == true }.map(\.name)
+    return (spec.containers + spec.initContainers).flatMap(\.volumeMounts).contains {
       !$0.readOnly && hostPaths.contains($0.name)
     }
   }
@@ -175,13 +175,18 @@ package struct Pod: APIObject {
   /// Whether it has an `emptyDir` on disk, whose files end with it.
   package var hasEmptyDir: Bool { spec.volumes.contains { $0.emptyDir?.medium.isEmpty == true } }
 
-  /// Returns whether its selector, its affinity and its tolerations allow it on a node.
-  package func accepts(_ node: Node) -> Bool {
+  /// Returns whether its selector and its affinity allow it on a node.
+  func selects(_ node: Node) -> Bool {
     let labels = node.metadata.labels
     let required = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution
-    let barriers = node.spec.taints.filter { $0.effect != "PreferNoSchedule" }
     return spec.nodeSelector.allSatisfy { labels[$0.key] == $0.value }
       && required?.matches(node) ?? true
+  }
+
+  /// Returns whether its selector, its affinity and its tolerations allow it on a node.
+  package func accepts(_ node: Node) -> Bool {
+    let barriers = node.spec.taints.filter { $0.effect != "PreferNoSchedule" }
+    return selects(node)
       && barriers.allSatisfy { taint in spec.tolerations.contains { $0.covers(taint) } }
   }
 

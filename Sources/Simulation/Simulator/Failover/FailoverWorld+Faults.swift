@@ -38,6 +38,14 @@ extension FailoverWorld {
     }
   }
 
+  /// The other faults are shorter than the time that the hook gives a machine to boot.
+  func cutOffUntilHookRuns() {
+    run(until: now + 60 * second)
+    guard let victim = dice.pick(machines.filter { !$0.pods.isEmpty }) else { return }
+    isolate(victim, for: 340 * second)
+    run(until: now + 340 * second)
+  }
+
   func endAgent(_ machine: Machine) {
     machine.hasAgent = false
     machine.run += 1

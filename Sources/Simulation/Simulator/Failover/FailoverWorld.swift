@@ -110,6 +110,7 @@ package final class FailoverWorld {
       injectFault()
       run(until: now + dice.spread(200 * millisecond, 20 * second))
     }
+    if dice.chance(percent: 20) { cutOffUntilHookRuns() }
     hasFaults = false
     extraTimeout = 0
     run(until: now + 90 * second)

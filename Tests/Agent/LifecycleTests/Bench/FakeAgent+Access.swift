@@ -179,10 +179,8 @@ extension FakeAgent: RolloutAccess {
   func programDirectory() async -> String? { nil }
   func outdated(_ request: Request) async throws -> Refusal? { nil }
   func storeNewSecretsKey() throws -> String { throw Failure("the bench has no keys") }
-  func drainEffects(on members: [Member]) async -> (warnings: [String], losses: Losses?) {
-    var losses = Losses()
-    if state.value.hasEmptyDir, !members.isEmpty { losses.emptyDirs = ["shop/cache"] }
-    return ([], losses)
+  func drainWarnings(on members: [Member]) async -> [String] {
+    state.value.hasEmptyDir && !members.isEmpty ? ["the emptyDir of shop/cache"] : []
   }
   func drainObstacles(of member: Member) async -> [String] { [] }
   func awaitPods(of plan: RolloutPlan, report: ProgressHandler) async throws -> String? { nil }

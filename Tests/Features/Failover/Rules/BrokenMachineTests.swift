@@ -98,6 +98,17 @@ import Testing
     }
   }
 
+  @Test("has five minutes to boot if one of its volumes asks for no restore")
+  func unannotatedVolume() throws {
+    try bench.addVolume("c")
+    try bench.addUser("other", of: "c")
+    try bench.host.record(.failover(.down(n2, since: bench.clock.wall)))
+    for (seconds, isCut) in [(290, false), (310, true)] {
+      let planned = try actions(given: .booting, until: seconds, isSilent: true)
+      #expect(planned.contains(Self.hook) == isCut)
+    }
+  }
+
   @Test("keeps its other pods until it is fenced, and loses none by force")
   func otherPods() throws {
     try bench.host.record(.failover(.down(n2, since: bench.clock.wall)))

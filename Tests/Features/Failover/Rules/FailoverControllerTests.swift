@@ -35,6 +35,8 @@ extension ControllerBench {
 
   func isEnding(_ pod: String) -> Bool { api[Pod.self, "shop/" + pod]?.metadata.isEnding == true }
 
+  fileprivate func says(_ text: String) -> Bool { alerts.contains { $0.contains(text) } }
+
   fileprivate var outage: Outage? { host.state.setup.failover.outages[NodeID(2)] }
 }
 
@@ -103,9 +105,15 @@ extension ControllerCase {
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
     try await bench.settle()
+    #expect(!bench.host.wasAsked(hook))
+    bench.clock.advance(by: .seconds(300))
+    try await bench.wait(for: "the hook") { bench.host.wasAsked(hook) }
+    try await bench.settle()
     #expect(["usual", "longer", "always", "db"].filter(bench.isEnding) == ["usual"])
     let advice = "until n2 is known to be off (no BMC). If it is: muster fence n2"
-    #expect(bench.alerts == ["shop/db cannot run elsewhere " + advice])
+    #expect(
+      bench.alerts.count == 2 && bench.alerts.contains("shop/db cannot run elsewhere " + advice))
+    #expect(bench.says("shop/always and shop/longer stay on n2 by a toleration"))
 
     bench.api.set(.unreachable, for: "")
     try await bench.wait(for: "the end of the watches") { bench.api.openWatches == 0 }
@@ -125,8 +133,25 @@ extension ControllerCase {
     try await bench.wait(for: "a deletion") { bench.isEnding("nfs") }
     try await bench.settle()
     #expect(["local", "local-db", "disk", "of-operator"].filter(bench.isEnding) == [])
-    let waiting = bench.alerts.map { $0.hasPrefix("shop/disk and shop/of-operator cannot run") }
-    #expect(waiting == [true] && bench.host.wasAsked(hook))
+    #expect(bench.says("shop/disk and shop/of-operator cannot run"))
+    #expect(bench.says("shop/local and shop/local-db stay on n2 with a local volume"))
+  }
+
+  @Test("The hook does not run while a fence would start a pod without its data")
+  func dataInHostPath() async throws {
+    let bench = try ControllerBench(.failover)
+    try bench.addPod("queue", of: "StatefulSet")
+    try bench.addPod("db", of: "StatefulSet", claim: .oneWriter)
+    try bench.api.edit(PersistentVolume.self, "db") {
+      $0.spec.hostPath = HostPathVolume(path: "/mnt/data", type: "")
+    }
+    bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    bench.clock.advance(by: Trouble.absenceLimit)
+    try await bench.settle()
+    #expect(!bench.host.wasAsked(hook))
+    #expect(bench.says("shop/db stays on n2 with data in a hostPath"))
+    #expect(bench.alerts.count { $0.hasSuffix("muster fence n2 --force") } == 2)
   }
 
   @Test("Nothing is touched in maintenance, or without the setting", arguments: [true, false])
@@ -154,6 +179,8 @@ extension ControllerCase {
     bench.host.state.troubles.apply(.began(stop), at: 6, time: stop.since)
     bench.start()
     try await bench.wait(for: "a deletion") { bench.isEnding("a") }
+    try await bench.settle()
+    bench.clock.advance(by: .seconds(300))
     try await bench.settle()
     #expect(!bench.host.wasAsked(hook))
     bench.clock.advanceWall(by: Trouble.absenceLimit)
@@ -184,6 +211,8 @@ extension ControllerCase {
     bench.api.set(.refuse("no"), for: "delete pods a")
     bench.host.state.results[hook] = .success(.switchedOff)
     bench.start()
+    try await bench.wait(for: "a deletion") { bench.isEnding("b") }
+    bench.clock.advance(by: .seconds(300))
     try await bench.wait(for: "the fence") { isTainted && bench.api[Pod.self, "shop/db"] == nil }
     bench.host.state.alive = [NodeID(2)]
     try await bench.nextPass()

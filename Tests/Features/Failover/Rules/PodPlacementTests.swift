@@ -56,28 +56,55 @@ import Testing
         + #""values": ["\#(value)"]}]"#)
   }
 
-  private static func hostPath(isReadOnly: Bool) -> String {
-    #""volumes": [{"name": "v", "hostPath": {"path": "/v"}}], "#
+  private static func hostPath(_ path: String = "/v", type: String = "", isReadOnly: Bool = false)
+    -> String
+  {
+    #""volumes": [{"name": "v", "hostPath": {"path": "\#(path)", "type": "\#(type)"}}], "#
       + #""containers": [{"volumeMounts": [{"name": "v", "readOnly": \#(isReadOnly)}]}]"#
   }
 
   private static let rules: [(String, PodFailoverRule)] = [
     ("", .isReplaced),
     (#""nodeSelector": {"disks": "2"}"#, .isReplaced),
-    (#""nodeSelector": {"disks": "3"}"#, .stays),
-    (disks("In", "2"), .isReplaced), (disks("NotIn", "2"), .stays),
-    (disks("Gt", "1"), .isReplaced), (disks("Lt", "2"), .stays),
-    (affinity(""), .stays),
+    (#""nodeSelector": {"disks": "3"}"#, .stays(.noOtherNode)),
+    (disks("In", "2"), .isReplaced), (disks("NotIn", "2"), .stays(.noOtherNode)),
+    (disks("Gt", "1"), .isReplaced), (disks("Lt", "2"), .stays(.noOtherNode)),
+    (affinity(""), .stays(.noOtherNode)),
     (
       affinity(#""matchFields": [{"key": "metadata.name", "operator": "In", "values": ["n1"]}]"#),
-      .stays
+      .stays(.noOtherNode)
     ),
-    (hostPath(isReadOnly: true), .isReplaced), (hostPath(isReadOnly: false), .stays),
-    (#""volumes": [{"name": "v", "emptyDir": {}}]"#, .stays),
-    (#""volumes": [{"name": "v", "emptyDir": {"medium": "Memory"}}]"#, .isReplaced),
+    (hostPath(isReadOnly: true), .isReplaced), (hostPath(), .stays(.hostPath)),
+    (#""volumes": [{"name": "v", "emptyDir": {}}]"#, .isReplaced),
     (#""volumes": [{"name": "v", "iscsi": {"lun": 0}}]"#, .waitsForFence),
     (#""volumes": [{"persistentVolumeClaim": {"claimName": "unknown"}}]"#, .waitsForFence),
   ]
+
+  @Test(
+    "A file, socket or device of the machine is no data, but a disk and a file that is created are",
+    arguments: [
+      ("/etc/localtime", "", false), ("/srv/a.conf", "File", false), ("/srv/a", "Socket", false),
+      ("/var/run/docker.sock", "", false), ("/dev/dri/", "", false), ("/a", "CharDevice", false),
+      ("/dev/sdb", "BlockDevice", true), ("/srv/acme.json", "FileOrCreate", true),
+      ("/devices", "", true), ("/etc/pihole", "Directory", true), ("/run/media/disk", "", true),
+    ])
+  func filesOfMachine(path: String, type: String, isData: Bool) throws {
+    let pod = try pod("web", Self.hostPath(path, type: type))
+    #expect(placement().failover(of: pod) == (isData ? .stays(.hostPath) : .isReplaced))
+    #expect(placement().leavesDataBehind(pod) == isData)
+  }
+
+  @Test("A pod leaves its data behind if any node may take it some day, and no successor runs yet")
+  func dataLeftBehind() throws {
+    var writing = try pod("web", Self.hostPath())
+    #expect(placement { $0.spec.unschedulable = true }.leavesDataBehind(writing))
+    let tied = try pod("web", Self.hostPath() + #", "nodeSelector": {"disks": "1"}"#)
+    #expect(!placement().leavesDataBehind(tied))
+    writing.metadata.deletionTimestamp = "2027-01-01T00:00:00Z"
+    #expect(!placement().leavesDataBehind(writing))
+    writing.metadata.ownerReferences = [.init(kind: "StatefulSet")]
+    #expect(placement().leavesDataBehind(writing))
+  }
 
   @Test("A pod moves only where it may run, and only if a second copy does no harm")
   func failover() throws {
@@ -106,7 +133,7 @@ import Testing
     var node = Node(named: "n2")
     node.status.conditions.setReady("True", reason: "", at: "")
     let claiming = try pod("web", #""volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]"#)
-    let writing = try pod("web", Self.hostPath(isReadOnly: false))
+    let writing = try pod("web", Self.hostPath())
     let cases: [(pod: Pod, source: String, mode: String, moves: Bool)] = [
       (writing, "nfs", "ReadWriteMany", false), (claiming, "hostPath", "ReadWriteOnce", false),
       (claiming, "hostPath", "ReadWriteMany", false), (claiming, "nfs", "ReadWriteMany", true),
@@ -117,13 +144,12 @@ import Testing
         #"{"metadata": {"name": "disk"}, "spec": {"\#(source)": {"path": "/v"}}}"#)
       let places = PodPlacement(
         nodes: ObjectList([node]), claims: ObjectList([claim]), volumes: ObjectList([volume]))
-      // A single writer's directory may be a share of all nodes, and only a fence moves its pod.
-      let rule: PodFailoverRule =
-        moves ? .isReplaced : mode == "ReadWriteOnce" ? .waitsForFence : .stays
+      let rule: PodFailoverRule = moves ? .isReplaced : .stays(.hostPath)
       #expect(places.failover(of: user) == rule, "\(source), \(mode)")
       let turn = DrainPlan(of: "n1", for: .turn, pods: [user], places)
       #expect(turn.evicted.isEmpty != moves, "\(source), \(mode)")
-      #expect(DrainPlan(of: "n1", for: .pause, pods: [user], places).evicted.count == 1)
+      let pause = DrainPlan(of: "n1", for: .pause, pods: [user], places)
+      #expect(pause.evicted.count == 1 && pause.uprooted.isEmpty == moves)
     }
   }
 

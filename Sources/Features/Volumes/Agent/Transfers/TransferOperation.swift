@@ -48,14 +48,8 @@ struct TransferOperation: FeatureOperation {
         "warning: the Job of \(shortList(pods)) counts that as a failure, and "
           + "ends for good at its backoffLimit")
     }
-    var losses = Losses()
-    losses.emptyDirs = check.endingPodsWithEmptyDir
-    if !losses.emptyDirs.isEmpty {
-      lines.append("the files in the emptyDir of \(shortList(losses.emptyDirs)) are lost")
-    }
-    // The pods of a restored cluster wait for their volumes, and have written nothing.
-    if change.deletesEmptyDirs != true, !isUnattended {
-      try losses.requireNone(orAdd: "--delete-emptydir-data")
+    if case let pods = check.endingPodsWithEmptyDir, !pods.isEmpty {
+      lines.append("the files in the emptyDir of \(shortList(pods)) are lost")
     }
     guard !change.isDryRun else {
       return report(ProgressLine(output: lines.joined(separator: "\n")))
@@ -184,7 +178,6 @@ struct TransferOperation: FeatureOperation {
       var change = VolumeChange(.move, claims: own.map(\.claim))
       change.node = node
       change.isForced = true
-      change.deletesEmptyDirs = true
       change.reason = "the scheduler did not place its pods"
       do { try await run(change, actor: actor, report: report) } catch {
         throw Failure("\(reason), and the way back to \(node) has failed: \(error)")

@@ -227,6 +227,7 @@ struct TransferPlanner: FeatureOperation {
       for: change, among: existing,
       optedOut: Set(claims.filter(\.isOptedOut).compactMap(\.spec.volumeName)),
       BackupSearch(agent: agent, cluster: cluster))
+    try choice.requireOneHistory(among: claims)
     try choice.requireSound(among: claims)
     let targets = try await targets(for: change, check) { volume in
       guard newVolumes.contains(volume) else { return volume.node(in: cluster) }

@@ -54,6 +54,8 @@ package struct AutomaticRestore: Sendable {
   private let lossLimit: Duration
 
   package var claims: [String] { volumes.map(\.claim) }
+  /// Whether it lacks only its time and a fence.
+  var isComing: Bool { step == .wait || step == .fence }
 
   /// The names of the nodes in the order in which they get a try now. Only a trial shows whether a
   /// node has room, and whether the scheduler takes it, so the one that has failed comes last.

@@ -81,7 +81,7 @@ package struct TransferCheck: Sendable {
     let homes = volumes.map { $0.node(in: cluster) }.filter {
       $0 != node && Member.named($0, in: cluster) != nil
     }
-    let manual = all.filter { $0.spec.hostPath != nil }.map(\.claim)
+    let manual = all.filter { $0.spec.hostPath?.mayHaveData == true }.map(\.claim)
     let pod = pods.first { $0.writesToMachine || $0.claims.contains(where: manual.contains) }
     guard let pod, let home = homes.min() else { return }
     throw Obstacle(
