@@ -40,6 +40,23 @@ extension KubernetesClient {
     }
   }
 
+  /// Gives up the fields of an object that muster has created, except for one annotation. Otherwise
+  /// the next server-side apply of Helm or Flux conflicts with muster. An object without any
+  /// manager would get one for all its fields.
+  package func releaseFields(of object: some APIObject, except annotation: String) async throws {
+    let kind = type(of: object).kind
+    var request = ObjectRequest(
+      kind: kind, namespace: object.metadata.namespace, name: object.metadata.name)
+    let annotations = JSONValue(fields: ["f:\(annotation)": [:]])
+    let manager: JSONValue = [
+      "manager": "muster", "operation": "Update", "apiVersion": .string(kind.apiVersion),
+      "fieldsType": "FieldsV1", "fieldsV1": ["f:metadata": ["f:annotations": annotations]],
+    ]
+    request.method = .patch
+    request.body = ["metadata": ["managedFields": [manager]]]
+    _ = try await transport.send(request)
+  }
+
   /// Reads an object and changes it. Does nothing if there is none.
   package func update<Object: APIObject>(
     _ type: Object.Type, named name: String, _ edit: (inout Object) -> Void

@@ -264,5 +264,4 @@ def test_rehearsal(cluster: Cluster) -> None:
     server.shell(f"{notes.KUBECTL} delete -f -", stdin=OUTREACHING)
     expect("and its cluster is healthy", server, "muster health")
     restore = f"muster volume restore {notes.CLAIM} --yes"
-    refused("a restore deletes no emptyDir unasked", server, restore, "add --delete-emptydir-data")
-    expect("but with that flag", server, f"{restore} --delete-emptydir-data", "is restored on")
+    expect("an emptyDir stops no restore", server, restore, "the files in the emptyDir of", "is restored on")

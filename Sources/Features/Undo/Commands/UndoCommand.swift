@@ -185,9 +185,7 @@ struct UndoCommand: AsyncParsableCommand {
   ) async throws {
     let name = target.key.arguments
     let decoder = try ObjectDecoder(agent.directory)
-    guard let past = try await decoder.decode([target.past]).first ?? nil else {
-      throw Failure("\(name) cannot go back: \(decoder.whyUnreadable(target.past))", .refused)
-    }
+    let past = try await wantedObject(of: target, decoder)
     let kubectl = try await LiveKubectl(agent.directory, programs: decoder.programs)
     let path = EditUndo.path(of: target.key, like: past)
     let present = try await kubectl.json(["get", "--raw", path])
@@ -233,6 +231,22 @@ struct UndoCommand: AsyncParsableCommand {
     try await awaitVolumes(of: claims)
     Terminal.out("\(escapedForDisplay(name)) is as it was at revision \(target.then.revision).\n")
     try requireWhole(claims)
+  }
+
+  /// Returns the object as it was, with the edits that muster has made since.
+  private func wantedObject(of target: UndoTarget, _ decoder: ObjectDecoder) async throws
+    -> JSONValue
+  {
+    let later = target.beforeMuster.map { [$0, target.present ?? $0] } ?? []
+    let objects = try await decoder.decode([target.past] + later)
+    guard let past = objects[0] else {
+      throw Failure(
+        "\(target.key.arguments) cannot go back: \(decoder.whyUnreadable(target.past))", .refused)
+    }
+    guard !later.isEmpty, let before = objects[1], let after = objects[2] else { return past }
+    var wanted = past.merged(with: before.patch(to: after))
+    wanted["metadata"]["managedFields"] = past["metadata"]["managedFields"]
+    return wanted
   }
 
   /// A controller may have written the status while the question was open.

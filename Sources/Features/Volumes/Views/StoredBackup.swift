@@ -52,6 +52,8 @@ package struct StoredBackup: Equatable, Sendable {
   package var damaged: Timestamp?
   /// If `time` cannot be right, the latest time at which it may have been taken.
   package var correctedTime: Timestamp?
+  /// Whether a clone of the cluster took it, or the cluster before its disks were rolled back.
+  package var isOfCopy: Bool = false
 
   package init(_ id: String, of volume: String, by cluster: String, at time: Timestamp) {
     self.id = id
@@ -79,8 +81,27 @@ package struct StoredBackup: Equatable, Sendable {
     return order.incarnation == known.incarnation && order.round > known.round
   }
 
+  /// Returns whether it has a cluster's id, although that cluster's log cannot have led to it: it
+  /// follows the newest backup in the log, and belongs to no attempt whose end is unknown there.
+  /// - Parameter owner: a state that was read after the target.
+  package func contradictsLog(of owner: Cluster) -> Bool {
+    guard cluster == owner.id.description, let order else { return false }
+    // A recovery may have lost the events of the last backups.
+    guard order.incarnation == owner.incarnation else {
+      return order.incarnation > owner.incarnation
+    }
+    let state = owner.setup.volumes
+    let known = (state.saved[volume] ?? state.deleted[volume])?.value
+    if let known, order.round <= known.round {
+      return order.round == known.round && time.seconds > known.time.seconds
+    }
+    let lastAttempt = state.openRound?.index ?? state.lastOutcome?.value.unfinished[volume]?.round
+    return order.round > lastAttempt ?? 0
+  }
+
   /// Returns whether a cluster took it, or one of its ancestors did before it was succeeded.
   package func belongs(to owner: Cluster) -> Bool {
+    guard !isOfCopy else { return false }
     guard let ancestor = owner.setup.ancestors.last(where: { $0.id.description == cluster }) else {
       return cluster == owner.id.description
     }

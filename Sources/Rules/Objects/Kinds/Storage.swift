@@ -41,7 +41,7 @@ package struct PersistentVolume: APIObject {
     package var capacity: [String: String] = [:]
     package var claimRef: ObjectReference = .init()
     var local: LocalPath?
-    var hostPath: OpaqueField?
+    var hostPath: HostPathVolume?
     var nodeAffinity: Affinity?
 
     package init() {}
@@ -102,7 +102,16 @@ package struct StorageClass: APIObject {
   package var reclaimPolicy: String?
   package var allowVolumeExpansion: Bool?
 
+  static let defaultAnnotation = "storageclass.kubernetes.io/is-default-class"
+
   package init() {}
+
+  /// Whether claims that name no class may get it.
+  var isDefault: Bool {
+    [Self.defaultAnnotation, "storageclass.beta.kubernetes.io/is-default-class"].contains {
+      metadata.annotations[$0] == "true"
+    }
+  }
 }
 
 extension PersistentVolumeClaim {

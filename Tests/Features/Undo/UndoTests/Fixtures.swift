@@ -99,11 +99,12 @@ final class Recorder {
     #expect(try writer.addBase(extent, of: store, limit: .max))
   }
 
-  func record(_ store: Store) throws {
+  func record(_ store: Store, by author: String? = nil) throws {
     while let head = writer.catalog.runs.last, head.through < store.revision {
       let batch = try ChangeBatch(of: store, after: head.through, upTo: store.revision)
       let ages = batch.inquiries.map {
-        AuthorEvidence(age: Int64(store.revision - $0.revision) * 1_000_000)
+        AuthorEvidence(
+          age: Int64(store.revision - $0.revision) * 1_000_000, users: author.map { [$0] } ?? [])
       }
       let now = time(Int(store.revision))
       try writer.append(batch.block(after: head, by: [NodeEvidence(ages, at: now)], at: now))

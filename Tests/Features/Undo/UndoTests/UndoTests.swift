@@ -221,6 +221,27 @@ struct UndoTests {
     #expect(try advice("namespaces/a", after: object("a")).hasSuffix("add --at TIME"))
   }
 
+  @Test("An edit of muster's is not taken for the mistake")
+  func editOfMuster() throws {
+    var store = try Store()
+    let node = try Recorder()
+    try node.addBase(of: store)
+    func write(_ value: ArraySlice<UInt8>?, by author: String) throws {
+      try store.set("namespaces/a", value)
+      try node.record(store, by: author)
+    }
+    func target() throws -> UndoTarget {
+      try UndoTarget(key("namespaces/a"), at: nil, of: node.reader)
+    }
+    for value in [object("a"), nil, object("b")] { try write(value, by: "ann") }
+    try write(object("b", annotations: ["team": "yes"]), by: "muster")
+    #expect(refusal(target).contains("was deleted, and exists again"))
+
+    try write(object("b", annotations: ["mine": "yes"]), by: "ann")
+    try write(object("b", annotations: ["mine": "yes", "team": "yes"]), by: "muster")
+    #expect(try target().change?.author == "ann" && target().beforeMuster != nil)
+  }
+
   @Test("It returns to before the deletion began, and to before the last edit")
   func targets() throws {
     var store = try Store()

@@ -58,6 +58,36 @@ extension ControllerCase {
     try await bench.settle()
   }
 
+  @Test("A deleted class comes back as the default only if no other is", arguments: [true, false])
+  func defaultClass(hasOther: Bool) async throws {
+    var other = StorageClass(named: "nas")
+    other.metadata.annotations[StorageClass.defaultAnnotation] = "\(hasOther)"
+    try bench.api.put(other)
+    try await bench.settle()
+    bench.api.remove(StorageClass.self, "hostpath")
+    try await bench.wait(for: "the class") { bench.api[StorageClass.self, "hostpath"] != nil }
+    #expect(bench.api[StorageClass.self, "hostpath"]?.isDefault == !hasOther)
+  }
+
+  @Test("The volume of another cluster keeps its data, and is bound to the claim that names it")
+  func foreignVolume() async throws {
+    var claim = PersistentVolumeClaim(named: "old", in: "shop")
+    claim.metadata.uid = "earlier"
+    var volume = PersistentVolume.made(for: claim, named: "pvc-earlier", on: "n2")
+    volume.metadata.annotations[PersistentVolume.memberAnnotation] = NodeID(99).description
+    volume.spec.persistentVolumeReclaimPolicy = "Delete"
+    try bench.api.put(volume)
+    try await bench.settle()
+    try bench.api.edit(PersistentVolume.self, "pvc-earlier") { $0.status.phase = "Released" }
+    try await bench.settle()
+    claim.metadata.uid = "later"
+    claim.spec.volumeName = "pvc-earlier"
+    try bench.api.put(claim)
+    try await bench.settle()
+    #expect(bench.api[PersistentVolume.self, "pvc-earlier"]?.spec.claimRef.uid == "later")
+    #expect(bench.trashed.isEmpty)
+  }
+
   @Test("A claim may grow, and its volume follows")
   func growth() async throws {
     #expect(bench.api[StorageClass.self, "hostpath"]?.allowVolumeExpansion == true)
@@ -181,6 +211,7 @@ extension ControllerCase {
     bench.host.state.results[VolumeErrand.findDirectory(volume: "pvc-a", on: NodeID(12))] =
       .success(
         .noDirectory)
+    try bench.depart(2, .removed(forced: true))
     bench.host.state.members.append(FakeHost.member(12))
     try await bench.settle()
     #expect(bench.alerts == ["the data of shop/a was on n2, which has lost it"] && claims == [])

@@ -14,8 +14,13 @@ package struct UndoTarget: Sendable {
   package let present: ObjectChange?
   /// The change that is taken back; nil if a moment was named.
   package private(set) var change: ObjectChange?
+  /// The object just after that change, if muster has edited it since. Those edits stay.
+  package private(set) var beforeMuster: ObjectChange?
   /// What went with the same command; nil unless the object was deleted.
   package private(set) var together: DeletedTogether?
+
+  /// How many of the object's last changes it looks at.
+  private static let searchLimit = 20
 
   /// - Parameters:
   ///   - moment: nil for the one before the last deletion or edit.
@@ -33,8 +38,9 @@ package struct UndoTarget: Sendable {
     query.resource = key.parts.resource
     query.name = key.parts.name
     query.namespace = key.parts.namespace
-    query.limit = skipsLast ? 4 : 3
-    let changes = Array(try query.run(on: archive).changes.dropLast(skipsLast ? 1 : 0))
+    query.limit = Self.searchLimit
+    let all = try query.run(on: archive).changes
+    let changes = Array(all.filter { !$0.change.isEditOfMuster }.dropLast(skipsLast ? 1 : 0))
     self.key = key
     present = try archive.object(key, at: now)
     if let moment {
@@ -47,7 +53,10 @@ package struct UndoTarget: Sendable {
       let last = try Self.lastStep(in: changes, of: key, present, archive, option)
       change = last.change
       then = last.position.previous
-      if last.change.action != .changed {
+      if last.change.action == .changed {
+        let hasLaterEdit = all.contains { $0.position > last.position && $0.change.isEditOfMuster }
+        beforeMuster = hasLaterEdit ? try archive.object(key, at: last.position) : nil
+      } else {
         let earlier = try EarlierDeletions(before: last, in: archive)
         if earlier.hasClaim { then = earlier.before }
         together = try DeletedTogether(with: last, in: archive, at: now)
@@ -163,4 +172,9 @@ package struct UndoTarget: Sendable {
     return namespace.isEmpty || [namespace, ""].contains(parts.namespace)
       || parts.resource == "services"
   }
+}
+
+extension ObjectChange {
+  /// Such an edit is nobody's mistake, and muster would make it again.
+  fileprivate var isEditOfMuster: Bool { action == .changed && author == "muster" }
 }

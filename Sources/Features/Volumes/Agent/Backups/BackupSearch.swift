@@ -19,7 +19,9 @@ struct BackupSearch: FeatureOperation {
     _ = try VolumeDirectories(directory).path(of: volume)
     let repository = try await VolumeCalls(agent).repository(of: volume, in: cluster.setup)
     try await repository.requireSharedDirectory()
-    let all = try await repository.backups()
+    var all = try await repository.backups()
+    let present = await (try agent.controlPlane("list backups")).cluster()
+    for place in all.indices { all[place].isOfCopy = all[place].contradictsLog(of: present) }
     return all.counting(in: cluster, at: .now)
       + all.filter { !$0.belongs(to: cluster) }.sorted { $0.time > $1.time }
   }

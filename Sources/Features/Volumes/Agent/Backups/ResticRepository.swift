@@ -180,7 +180,7 @@ package struct ResticRepository: Sendable {
         let command = PackageInstaller.current.command(installing: [.ssh])
         throw Failure("ssh is not installed. Run: \(command)")
       }
-      options += ["--option", "sftp.args=-oBatchMode=yes"]
+      options += ["--option", "sftp.args=-oBatchMode=yes -oServerAliveInterval=30"]
     }
     var work = ProgramOptions.bulk(in: directory, limit: limit)
     work.variables = variables

@@ -96,6 +96,8 @@ struct NewClaims: FeatureOperation {
         let outcome = try await agent.kubernetes.perform(
           ObjectWrite(present.map { .update(from: $0) } ?? .create, claim))
         guard outcome == .done else { throw Failure("it has changed meanwhile") }
+        guard present == nil else { continue }
+        try await agent.kubernetes.releaseFields(of: claim, except: Self.annotation)
       } catch {
         throw Failure(
           "the PVC \(claim.fullName) cannot be written: \(ChangeFailure(error))", .refused)

@@ -64,8 +64,8 @@ struct RestoreChoice {
     let limit = latest.map { " up to \($0.rfc3339)" } ?? ""
     if let other = BackupChoice.together(among: foreign, upTo: latest)[claim] {
       throw Failure(
-        "only another cluster has a backup of \(original)\(limit): a rehearsal, or this one "
-          + "before its only node was renamed. For that of \(other.time.rfc3339), give: "
+        "only another cluster has a backup of \(original)\(limit): a rehearsal, a clone, or this "
+          + "one before its only node was renamed. For that of \(other.time.rfc3339), give: "
           + "--snapshot \(other.shortID)", .refused)
     }
     let hasOthers = candidates[claim]?.contains { $0.latestTime <= latest ?? $0.latestTime } == true
@@ -73,6 +73,23 @@ struct RestoreChoice {
       "the target has no backup of \(original)\(limit)"
         + (hasOthers ? " that is whole, and of one moment with the others" : "")
         + ". See: muster volume list" + (original.contains("/") ? " \(original)" : ""), .refused)
+  }
+
+  /// Throws if a copy of the cluster has a later backup than the chosen one. After a rollback that
+  /// has the newest data, and after a clone the wrong data. Only the owner knows which it is.
+  func requireOneHistory(among claims: [PersistentVolumeClaim]) throws {
+    for (claim, own) in chosen.sorted(by: { $0.key < $1.key }) {
+      let later = foreign[claim]?.first {
+        $0.isOfCopy && $0.damaged == nil && $0.time >= own.time && $0.time <= latest ?? $0.time
+      }
+      guard let later else { continue }
+      let command = command(toRestore: own, claims)
+      throw Failure(
+        "the log has no word of the backup of \(claim) at \(later.time.rfc3339). A clone of this "
+          + "cluster took it, or this cluster before it was rolled back. For the last backup "
+          + "in the log, of \(own.time.rfc3339): \(command). For the other: "
+          + command.replacing(own.shortID, with: later.shortID), .refused)
+    }
   }
 
   /// Throws if a claim would get a live backup in place of a sounder one, and nobody has asked for

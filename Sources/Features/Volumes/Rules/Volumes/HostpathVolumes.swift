@@ -74,6 +74,14 @@ extension PersistentVolume {
       ?? ""
   }
 
+  /// Returns whether another cluster has made it, and no member has taken it over since.
+  func isForeign(to cluster: Cluster) -> Bool {
+    guard let id = metadata.annotations[Self.memberAnnotation].flatMap({ NodeID($0) }) else {
+      return false
+    }
+    return cluster.node(id) == nil && !cluster.departed.contains { $0.node == id }
+  }
+
   package var node: String { metadata.annotations[Self.nodeAnnotation] ?? "" }
   package var isLost: Bool { metadata.annotations[Self.lostAnnotation] != nil }
   package var isReleased: Bool { status.phase == "Released" }

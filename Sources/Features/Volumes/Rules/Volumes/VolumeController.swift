@@ -42,7 +42,9 @@ struct VolumeController: Controller {
           $0.metadata.annotations[PersistentVolume.lostAnnotation] = nil
         }
       } else if volume.metadata.isEnding {
-        finalize(volume, on: member, &pass)
+        finalize(volume, on: volume.isForeign(to: cluster) ? nil : member, &pass)
+      } else if volume.status.phase != "Bound", volume.isForeign(to: cluster) {
+        adopt(volume, &pass)
       } else if volume.isToBeDeleted {
         delete(volume, on: member, &pass)
       } else if !volume.hasFinalizer {
@@ -88,12 +90,14 @@ struct VolumeController: Controller {
   }
 
   private func keepClass(_ name: String, if isWanted: Bool, _ pass: inout ControllerPass) {
+    guard let classes = pass.list(StorageClass.all) else { return }
     pass.keep(StorageClass.self, named: name, if: isWanted) { storageClass in
       storageClass.allowVolumeExpansion = storageClass.allowVolumeExpansion ?? true
       // The rest of an existing class stays, since the operator may have moved the default.
       guard storageClass.provisioner.isEmpty else { return }
-      if name == Self.ownClass {
-        storageClass.metadata.annotations["storageclass.kubernetes.io/is-default-class"] = "true"
+      // Kubernetes takes the newest of several defaults.
+      if name == Self.ownClass, !classes.contains(where: \.isDefault) {
+        storageClass.metadata.annotations[StorageClass.defaultAnnotation] = "true"
       }
       storageClass.provisioner = Self.provisioner
       storageClass.volumeBindingMode = "WaitForFirstConsumer"
@@ -205,6 +209,17 @@ struct VolumeController: Controller {
   }
 
   // MARK: Existing volumes
+
+  /// Binds the volume of another cluster to the claim that names it. Kubernetes takes it for
+  /// released, since that claim has a new UID here.
+  private func adopt(_ volume: PersistentVolume, _ pass: inout ControllerPass) {
+    guard let claim = pass.list(PersistentVolumeClaim.all)?[volume.claim],
+      claim.spec.volumeName == volume.fullName
+    else { return }
+    pass.update(volume, to: "bind the volume \(volume.fullName) to \(claim.fullName)") {
+      $0.spec.claimRef.uid = claim.metadata.uid
+    }
+  }
 
   private func delete(_ volume: PersistentVolume, on member: Member?, _ pass: inout ControllerPass)
   {
