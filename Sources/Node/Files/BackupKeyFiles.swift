@@ -36,7 +36,11 @@ package struct BackupKeyFiles: Sendable {
   /// Stores another node's key, unless it is here already. It never becomes this node's own key,
   /// or a worker could choose that.
   package func keep(_ key: [UInt8], of node: String) throws(Failure) {
-    guard try !keys().values.contains(key) else { return }
+    if try !keys().values.contains(key) { try setAside(key, of: node) }
+  }
+
+  /// Stores a key beside those that were handed over.
+  package func setAside(_ key: [UInt8], of node: String) throws(Failure) {
     let places = (1...Self.countLimit).map { "\(handedOver)/\(node).\($0).key" }
     guard let path = places.first(where: { !directory.exists($0) }) else {
       throw Failure("\(handedOver) has \(places.count) keys of \(node). Move some away", .refused)

@@ -5,6 +5,7 @@ import Membership
 import NodeKit
 import Platform
 import Replay
+import VolumesFeature
 
 struct UpgradeCommand: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
@@ -24,7 +25,7 @@ struct UpgradeCommand: AsyncParsableCommand {
       Examples:
 
         muster upgrade 1.37
-        muster upgrade 1.36 --with runc=1.4.4
+        muster upgrade 1.36 --with runc=1.4.5
         muster upgrade /opt/kubernetes/1.37
         muster upgrade muster
         muster upgrade muster=0.9.0
@@ -47,7 +48,6 @@ struct UpgradeCommand: AsyncParsableCommand {
   var unsigned = false
   @OptionGroup var secret: BackupSecretOptions
   @OptionGroup var options: RolloutOptions
-  @OptionGroup var emptyDirs: EmptyDirOption
 
   private var target: String { targets[0] }
 
@@ -101,7 +101,7 @@ struct UpgradeCommand: AsyncParsableCommand {
         "\(option) is for binaries that muster init has fetched; name the directory")
     }
     try await checkAndBackUp(before: plan)
-    try await options.begin(plan, agent, deletesEmptyDirs: emptyDirs.deletes)
+    try await options.begin(plan, agent)
     if !options.dryRun, PublicKubectl.exists {
       await PublicKubectl.update(from: agent.directory)
     }
@@ -111,14 +111,19 @@ struct UpgradeCommand: AsyncParsableCommand {
     guard !options.dryRun, !noBackup else { return }
     var plan = plan
     plan.isForced = options.force
-    var check = RolloutRequest(.check(plan))
-    check.deletesEmptyDirs = emptyDirs.deletes
-    try await agent.follow(check)
+    try await agent.follow(RolloutRequest(.check(plan)))
     if backup == nil { try agent.directory.makeDirectory(agent.directory.retiredData) }
     var command = try BackupCommand.parse([
       "--data-dir", agent.directory.path, "--", backup ?? agent.directory.retiredData,
     ])
     command.secret = secret
+    if secret.keyFile == nil, !secret.passphrase, !agent.directory.exists(agent.directory.backupKey)
+    {
+      let local = LocalBackups(agent.directory)
+      _ = try await local.prepare()
+      command.secret.keyFile = local.key
+      Terminal.note("note: the cluster has no backup.key, so the backup's key is \(local.key)")
+    }
     try await command.run()
   }
 

@@ -13,8 +13,11 @@ package struct Storage: AgentFeature {
 
   package func keepers(for lifetime: KeeperLifetime) -> [any Keeper] {
     switch lifetime {
-    case .controlPlane:
-      [VolumeRestoreKeeper(agent), AutomaticRestoreKeeper(agent), StrayKeeper(agent: agent)]
+    case .controlPlane(let node):
+      [
+        VolumeRestoreKeeper(agent), AutomaticRestoreKeeper(agent), StrayKeeper(agent: agent),
+        BackupKeyKeeper(agent: agent, log: node),
+      ]
     case .components:
       [
         CopyKeeper(agent: agent), DiskKeeper(directories: directories), NetworkMountKeeper(),

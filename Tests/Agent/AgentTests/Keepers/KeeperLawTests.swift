@@ -84,7 +84,10 @@ struct KeeperLawTests {
     #expect(Set(found.split(separator: "\n").map(String.init)).symmetricDifference(covered) == [])
     // No node is a worker and a control-plane node at once.
     let sharing = owners.values.filter { $0.count > 1 }
-    #expect(sharing == [["CAKeeper", "WorkerCAKeeper"]])
+    #expect(
+      Set(sharing) == [
+        ["CAKeeper", "WorkerCAKeeper"], ["BackupKeyKeeper", "BackupKeyRemovalKeeper"],
+      ])
   }
 
   @Test("The laws find each fault of a careless keeper")

@@ -12,7 +12,8 @@ package struct LocalBackups: Sendable {
 
   package init(_ directory: DataDirectory) { self.directory = directory }
 
-  private var key: String { directory.localBackups + "/key" }
+  /// The path of their key.
+  package var key: String { directory.localBackups + "/key" }
 
   /// Returns whether there is a file to restore, and the key that opens it.
   package func hasBackup() async throws -> Bool {
