@@ -19,8 +19,6 @@ protocol ComponentLauncher: Sendable {
   func claimRuntime() throws
   /// Makes the `UsualSocket`, unless the machine has another runtime.
   func linkRuntime() throws
-  /// Loads the `ContainerProfile` into the kernel.
-  func loadContainerProfile() async throws
 
   /// Returns the components that run, also those that an earlier agent started.
   /// - Throws: if that is not known.

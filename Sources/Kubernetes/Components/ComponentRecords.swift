@@ -124,6 +124,11 @@ extension DataDirectory {
     get throws { try ComponentRecords.load(self).isStopped }
   }
 
+  /// Whether an operator has stopped its pods, too.
+  package var arePodsStopped: Bool {
+    get throws { try ComponentRecords.load(self).hasNoPods == true }
+  }
+
   /// The directory from which muster last ran Kubernetes on this node.
   package var programDirectory: String? {
     get throws { try ComponentRecords.load(self).folder }

@@ -1,7 +1,8 @@
 import Platform
+import PodNetwork
 
-/// Ends the containers of muster's own runtime: each gets its preStop hook, SIGTERM, and its pod's
-/// grace period. It needs neither containerd nor a kubelet.
+/// Ends the containers of muster's own runtime: each gets its preStop hook, its image's signal, and
+/// its pod's grace period. It needs no kubelet. Without containerd, the signal is SIGTERM.
 struct ContainerShutdown {
   /// The kubelet gives each container this annotation, and containerd passes it on to runc.
   static let graceAnnotation = "io.kubernetes.pod.terminationGracePeriod"
@@ -25,6 +26,8 @@ struct ContainerShutdown {
     }
   }
 
+  /// Nil unless containerd runs.
+  let runtime: RuntimeSocket?
   let runc: String
   /// The directory in which runc has the containers.
   let root: String
@@ -76,10 +79,22 @@ struct ContainerShutdown {
       // As with the kubelet, a slow hook leaves two seconds.
       left = max(end.remaining, .seconds(2))
     }
+    guard let runtime else { return await signal(id, state, within: left) }
+    do { try await runtime.stopContainer(id, within: left) } catch {
+      warn("containerd has not stopped the container \(id): \(error)")
+      return await signal(id, state, within: left)
+    }
+    // The next kubelet would take the exit code of a Job's container for its result.
+    do { try await runtime.removeContainer(id) } catch {
+      warn("containerd keeps the exit code of the container \(id): \(error)")
+    }
+  }
+
+  private func signal(_ id: String, _ state: State, within grace: Duration) async {
     do { _ = try await tool("kill", id, "TERM") } catch {
       return warn("the container \(id) got no SIGTERM, and is killed if it still runs: \(error)")
     }
-    let deadline = Deadline(after: left)
+    let deadline = Deadline(after: grace)
     repeat {
       guard (try? await Task.sleep(for: Self.pollInterval)) != nil, Self.isRunning(state.pid) else {
         return

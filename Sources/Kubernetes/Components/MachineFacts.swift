@@ -27,8 +27,6 @@ struct MachineFacts: Equatable, Sendable {
   var upstream: [Host] = []
   /// The role for which the running kubelet is configured, if that is not the node's.
   var kubeletRole: NodeRole?
-  /// Whether `runc exec` gets a label that containerd's AppArmor profile does not know.
-  var stacksAppArmor = false
   /// Whether the machine has at most 2 GiB of memory.
   var isSmall = false
   /// The bytes of the disks with the kubelet's directory and with the images.
@@ -48,11 +46,6 @@ struct MachineFacts: Equatable, Sendable {
     resolvers = NodeDNS.servers(in: own)
     upstreamFile = behind.isEmpty ? nil : file
     resolverFile = ResolverFile(behind.isEmpty ? own : behind)
-    let release = try text("/proc/sys/kernel/osrelease")
-    let kernel = release.split { !$0.isNumber }.compactMap { Int($0) }
-    stacksAppArmor =
-      try text("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined") == "1\n"
-      && !kernel.lexicographicallyPrecedes([6, 17])
     let memory = try text("/proc/meminfo").split(separator: "\n").first {
       $0.hasPrefix("MemTotal:")
     }

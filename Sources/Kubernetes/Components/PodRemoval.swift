@@ -67,15 +67,20 @@ package enum PodRemoval {
   }
 
   /// Ends the containers of the node's own runtime, and removes nothing else.
+  /// - Parameter hasContainerd: whether that runs. It knows the signals, and reads the output.
   static func endContainers(
-    in directory: DataDirectory, longestGrace: Duration, warn: @escaping @Sendable (String) -> Void
+    in directory: DataDirectory, longestGrace: Duration, hasContainerd: Bool = false,
+    warn: @escaping @Sendable (String) -> Void
   ) async throws {
     guard isComplete(in: directory), try await ownsRuntime(directory) else { return }
     var programs = directory.managedPrograms
     do { programs = try directory.programDirectory } catch { warn("\(error)") }
     let runc = programs.map { $0 + "/runc" } ?? "runc"
     let root = OwnRuntime.runcRoot + "/k8s.io"
-    try await ContainerShutdown(runc: runc, root: root, limit: longestGrace, warn: warn).run()
+    let runtime = hasContainerd ? RuntimeSocket(OwnRuntime.socket) : nil
+    try await ContainerShutdown(
+      runtime: runtime, runc: runc, root: root, limit: longestGrace, warn: warn
+    ).run()
   }
 
   private static func ownsRuntime(_ directory: DataDirectory) async throws -> Bool {

@@ -60,10 +60,14 @@ extension Supervisor {
     try await nextRound()
     await withdrawal()
     // Pods resolve names until they have ended.
-    lingering = [.dns]
+    lingering = [.dns, .containerd]
     try await nextRound()
     // A full disk does not keep the pods running.
     let saving = Result { try saveRecords() }
+    // The removal tries again, and reports what is left.
+    do { try await endContainers() } catch { logger.warning("\(error)") }
+    lingering = [.dns]
+    try await nextRound()
     try await PodRemoval.run(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
       [logger] in logger.warning("\($0)")
     }
@@ -79,14 +83,18 @@ extension Supervisor {
     if !records.isStopped {
       isStoppedForShutdown = true
       records.isStopped = true
-      // Kubernetes would take the exit of a Job's container for its result.
-      lingering = Set(Component.allCases).subtracting([.kubelet, .containerd])
+      lingering = Set(Component.allCases).subtracting([.kubelet])
       try await nextRound()
     }
     await withdrawal()
-    try await PodRemoval.endContainers(in: node.directory, longestGrace: PodRemoval.graceOfStop) {
-      [logger] in logger.warning("\($0)")
-    }
+    try await endContainers()
+  }
+
+  private func endContainers() async throws {
+    try await PodRemoval.endContainers(
+      in: node.directory, longestGrace: PodRemoval.graceOfStop,
+      hasContainerd: states[.containerd]?.process != nil
+    ) { [logger] in logger.warning("\($0)") }
   }
 
   /// Says what `muster stop` has done.

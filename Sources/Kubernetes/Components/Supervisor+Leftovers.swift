@@ -76,8 +76,11 @@ extension Supervisor {
     _ directory: DataDirectory, withPods: Bool, warn: @escaping @Sendable (String) -> Void
   ) async throws {
     let launcher = SystemLauncher(directory)
-    let processes = try launcher.running()
-    await launcher.stopAll(processes, hasDatastore: false)
+    if withPods, PodRemoval.hasWork(in: directory) {
+      // The removal tries again, and reports what is left.
+      do { try await endPods(of: directory, warn: warn) } catch { warn("\(error)") }
+    }
+    await launcher.stopAll(try launcher.running(), hasDatastore: false)
     // A full or failing disk does not keep the pods running.
     let saving = Result {
       var records = try ComponentRecords.load(directory)
@@ -86,27 +89,23 @@ extension Supervisor {
       try records.save(directory)
     }
     if withPods {
-      if PodRemoval.hasWork(in: directory), processes.contains(where: { $0.component == .kubelet })
-      {
-        try await Task.sleep(for: diversionTime)
-      }
       try await PodRemoval.run(in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
     }
     try saving.get()
   }
 
-  /// Ends the pods at a shutdown for which the agent does not do that. It records nothing.
+  /// Ends the kubelet and the pods without an agent. It records nothing.
   package static func endPods(
     of directory: DataDirectory, warn: @escaping @Sendable (String) -> Void
   ) async throws {
     let launcher = SystemLauncher(directory)
-    let processes = try launcher.running().filter {
-      [.kubelet, .containerd].contains($0.component)
-    }
-    await launcher.stopAll(processes, hasDatastore: false)
-    if !processes.isEmpty { try await Task.sleep(for: diversionTime) }
+    let processes = try launcher.running()
+    let kubelets = processes.filter { $0.component == .kubelet }
+    await launcher.stopAll(kubelets, hasDatastore: false)
+    if !kubelets.isEmpty { try await Task.sleep(for: diversionTime) }
     try await PodRemoval.endContainers(
-      in: directory, longestGrace: PodRemoval.graceOfStop, warn: warn)
+      in: directory, longestGrace: PodRemoval.graceOfStop,
+      hasContainerd: processes.contains { $0.component == .containerd }, warn: warn)
   }
 
   /// Kills an API server that has outlived its agent, if another one is ready. Its clients then

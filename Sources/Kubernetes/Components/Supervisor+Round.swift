@@ -39,6 +39,11 @@ extension Supervisor {
     guard let plan = state.plan, let inputs = state.inputs, !Task.isCancelled else { return }
     let component = state.component
     await stop(state)
+    // systemd starts it again at `systemctl restart`.
+    if let process = try launcher.running().first(where: { $0.component == component }) {
+      state.process = process
+      return state.policy.started(at: now)
+    }
     try requireFreePorts(plan)
     try rules[component].willStart(on: self)
     let release = Component.companions.contains(component) ? "" : " \(directory.release)"

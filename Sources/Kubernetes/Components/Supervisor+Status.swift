@@ -35,7 +35,7 @@ extension Supervisor {
     ]
     answer.troubles = troubles.compactMap(\.self)
     answer.notes = [
-      rules.kubelet.note(on: self), rules.coreDNS.note(on: self), rules.containerd.note(on: self),
+      rules.kubelet.note(on: self), rules.coreDNS.note(on: self),
       rules.kubelet.searchNote(on: self),
     ].compactMap(\.self)
     return answer

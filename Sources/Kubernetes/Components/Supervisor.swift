@@ -2,7 +2,7 @@
 // compares each component with what should run. Commands only change what should run, between two
 // rounds, and wait.
 //
-// A round treats all components alike. `Rules/` has what is special about each.
+// A round treats all components alike. `Kinds/` has what is special about each.
 
 import Basics
 package import Logging

@@ -46,8 +46,6 @@ struct SystemLauncher: ComponentLauncher {
 
   func linkRuntime() throws { if !UsualSocket.isSpokenFor { try UsualSocket().link() } }
 
-  func loadContainerProfile() async throws { try await ContainerProfile.load() }
-
   // MARK: Processes
 
   func running() throws -> [ComponentProcess] {

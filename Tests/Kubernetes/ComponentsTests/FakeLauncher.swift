@@ -31,9 +31,6 @@ final class FakeLauncher: ComponentLauncher, ComponentProbe {
   let crashes = Shared<@Sendable (Launch) -> Bool>({ _ in false })
   let sockets = Shared([ComponentPlan.defaultRuntime])
   let listsProcesses = Shared(true)
-  /// How often the AppArmor profile was to be loaded, and why that fails.
-  let profileLoads = Shared(0)
-  let profileProblem = Shared<String?>(nil)
   let takenPorts = Shared<[UInt16]>([])
   /// Whether each domain has a wildcard. The name server is silent about the others.
   let wildcards = Shared<[String: Bool]>([:])
@@ -60,11 +57,6 @@ final class FakeLauncher: ComponentLauncher, ComponentProbe {
 
   func claimRuntime() { events.withLock { $0.append("claim the runtime") } }
   func linkRuntime() { events.withLock { $0.append("link the runtime") } }
-
-  func loadContainerProfile() throws {
-    profileLoads.withLock { $0 += 1 }
-    if let problem = profileProblem.value { throw Failure(problem) }
-  }
 
   func running() throws -> [ComponentProcess] {
     guard listsProcesses.value else { throw Failure("cannot read /proc") }

@@ -21,15 +21,4 @@ import Testing
     ])
     #expect(found.privateNames == names)
   }
-
-  @Test("Only newer kernels of Ubuntu stack AppArmor's labels")
-  func appArmor() {
-    let found = [("6.8.0-45", "1\n"), ("6.17.0-5", "1\n"), ("7.0.0", "")].map {
-      facts([
-        "/proc/sys/kernel/osrelease": $0,
-        "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined": $1,
-      ]).stacksAppArmor
-    }
-    #expect(found == [false, true, false])
-  }
 }

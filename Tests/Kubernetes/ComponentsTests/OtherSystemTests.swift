@@ -8,18 +8,6 @@ import Testing
 @testable import Kubernetes
 @testable import PodNetwork
 
-extension Supervisor {
-  /// Prepares containerd as on a kernel that stacks labels, and returns the note about it.
-  fileprivate func planContainerdWithStackedLabels() async throws -> String? {
-    let state = try #require(states[.containerd])
-    machine.stacksAppArmor = true
-    // With a new value, the result does not depend on the kernel of the test's machine.
-    let rules = ContainerdRules()
-    for _ in 0..<2 { try await rules.willPlan(state, on: self) }
-    return rules.note(on: self)
-  }
-}
-
 @Suite("Systems other than Debian, with stand-ins for their programs", .timeLimit(.minutes(5)))
 final class OtherSystemTests: Sendable {
   private let directory = ComponentNode.temporary().directory
@@ -123,27 +111,5 @@ final class OtherSystemTests: Sendable {
       }
     }
     #expect(words.hasSuffix("/no/runc: No such file or directory"))
-  }
-
-  @Test(
-    "The profile for containers is loaded once. A failure is a note, and is tried again",
-    arguments: [nil, "no parser"])
-  func profileLoading(problem: String?) async throws {
-    try await SupervisorBench.run { bench in
-      bench.node.hasManagedPrograms = true
-      try await bench.begin()
-      bench.machine.profileLoads.replace(by: 0)
-      bench.machine.profileProblem.replace(by: problem)
-      let note = try await bench.supervisor.planContainerdWithStackedLabels()
-      #expect(bench.machine.profileLoads.value == (problem == nil ? 1 : 2))
-      #expect((note?.contains("(no parser)") == true) == (problem != nil))
-    }
-  }
-
-  @Test("The profile for containers is the one that was tried in a kernel")
-  func profileText() throws {
-    let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-    let tried = try PathReader.text(of: "/\(root)/Fixtures/containerd/\(ContainerProfile.name)")
-    #expect(ContainerProfile.text == tried)
   }
 }

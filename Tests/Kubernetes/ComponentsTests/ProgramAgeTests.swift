@@ -16,11 +16,12 @@ struct ProgramAgeTests {
       Companion.runc.candidates(after: ProgramVersion(running))
         .map(\.description)
     }
-    #expect(versions(after: "") == ["1.4.4", "1.4.3", "1.4.1"])
-    #expect(versions(after: "1.4.2") == ["1.4.4", "1.4.3"])
+    #expect(versions(after: "") == ["1.4.5", "1.4.4", "1.4.3", "1.4.1"])
+    #expect(versions(after: "1.4.2") == ["1.4.5", "1.4.4", "1.4.3"])
     #expect(versions(after: "1.10.0") == ["1.10.0"])
     // A mirror for an earlier release of muster has only one of the later entries.
-    #expect(Companion.containerd.versions.map(\.description) == ["2.3.7", "2.3.6", "2.2.7"])
+    #expect(
+      Companion.containerd.versions.map(\.description) == ["2.3.9", "2.3.7", "2.3.6", "2.2.7"])
   }
 
   @Test("The end of a release's support is told before and after it")

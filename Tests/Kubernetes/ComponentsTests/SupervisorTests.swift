@@ -25,6 +25,18 @@ struct SupervisorTests {
     }
   }
 
+  @Test("A component that systemd has started again is taken over")
+  func restartedBySystemd() async throws {
+    try await SupervisorBench.run { bench in
+      try await bench.beginSettled()
+      let old = try #require(bench.machine.alive.value[.kubelet])
+      let new = bench.machine.start(old.plan, program: old.program, inputs: old.process.inputs)
+      try await bench.clock.pass(seconds: 30)
+      #expect(bench.machine.starts(of: .kubelet).count == 2)
+      #expect(await bench.row(.kubelet)?.pid == new?.pid)
+    }
+  }
+
   @Test("A component that keeps ending is started ever more slowly")
   func crashLoop() async throws {
     try await SupervisorBench.run { bench in

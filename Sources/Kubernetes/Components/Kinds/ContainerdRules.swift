@@ -5,10 +5,6 @@ import Platform
 
 /// muster's own containerd runs only from programs that muster has fetched. It needs no API server.
 final class ContainerdRules: ComponentRules {
-  private var hasLoadedProfile = false
-  /// Why the last attempt to load the `ContainerProfile` has failed.
-  private var profileProblem: String?
-
   override func isEnabled(on supervisor: isolated Supervisor) -> Bool {
     supervisor.node.hasManagedPrograms
   }
@@ -20,7 +16,6 @@ final class ContainerdRules: ComponentRules {
 
   override func willPlan(_ state: ComponentState, on supervisor: isolated Supervisor) async throws {
     try requireFittingDropIns(on: supervisor)
-    await loadProfile(on: supervisor)
   }
 
   /// The process that runs goes on while a drop-in is refused.
@@ -53,18 +48,6 @@ final class ContainerdRules: ComponentRules {
     }
   }
 
-  /// Containers run with containerd's own profile, too, so a failure here is only a note.
-  private func loadProfile(on supervisor: isolated Supervisor) async {
-    guard supervisor.machine.stacksAppArmor, !hasLoadedProfile else { return }
-    do {
-      try await supervisor.launcher.loadContainerProfile()
-      hasLoadedProfile = true
-      profileProblem = nil
-    } catch {
-      profileProblem = "\(error)"
-    }
-  }
-
   override func willStart(on supervisor: isolated Supervisor) throws {
     try supervisor.launcher.claimRuntime()
   }
@@ -75,12 +58,6 @@ final class ContainerdRules: ComponentRules {
 
   func trouble(on supervisor: isolated Supervisor) -> String? {
     supervisor.runs(.containerd) ? supervisor.probe.kernelObstacle : nil
-  }
-
-  func note(on supervisor: isolated Supervisor) -> String? {
-    guard supervisor.runs(.containerd), let profileProblem else { return nil }
-    return "muster cannot load its AppArmor profile for containers (\(profileProblem)), so the "
-      + "processes of kubectl exec and of probes may be unable to send signals"
   }
 
   /// Returns the directory of its program; nil if the node uses the machine's runtime.

@@ -3,10 +3,8 @@
 
 import Basics
 import Datastore
-import DatastoreServer
 import Glibc
 import Membership
-import NIOCore
 package import Platform
 
 /// A container runtime, as the probes use it. Each call throws why it has failed.
@@ -146,30 +144,6 @@ package struct RuntimeClient: PodStarter {
 
   private func call(_ method: String, _ request: [UInt8], timeout: Duration) async throws -> [UInt8]
   {
-    let client = try await GRPCClient.connect(to: .socket(path: socket))
-    do {
-      let answer = try await withTaskCancellationHandler {
-        try await client.call(
-          "/runtime.v1.RuntimeService/\(method)", request,
-          timeout: .nanoseconds(timeout.wholeNanoseconds))
-      } onCancel: {
-        Task { await client.close() }
-      }
-      await client.close()
-      return answer
-    } catch {
-      await client.close()
-      guard let status = error as? GRPCStatus else { throw error }
-      throw Failure(Self.withoutIDs(status.message))
-    }
-  }
-
-  /// Leaves out the ids of containers, so that the same cause gives the same text.
-  static func withoutIDs(_ message: String) -> String {
-    let words = message.prefix(1000).split(whereSeparator: \.isWhitespace).map { word in
-      let runs = word.split { !$0.isHexDigit }.filter { $0.count >= 32 }
-      return runs.reduce(String(word)) { $0.replacing($1, with: "ID") }
-    }
-    return escapedForDisplay(words.joined(separator: " "))
+    try await RuntimeSocket(socket).call(method, request, timeout: timeout)
   }
 }
