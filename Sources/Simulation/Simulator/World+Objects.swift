@@ -127,7 +127,9 @@ extension World {
     guard violation == nil else { return }
     var waiting = Set(members)
     for place in members { objects.requestUntilAnswered(place) { waiting.remove(place) } }
-    expect("not all members can write") { waiting.isEmpty && objects.calls.isEmpty }
+    expect("not all members can write") {
+      waiting.isDisjoint(with: members) && objects.calls.isEmpty
+    }
     expect("not all members have all entries") {
       members.allSatisfy {
         objects.nodes[$0].replica?.position.index == objects.history.newestIndex

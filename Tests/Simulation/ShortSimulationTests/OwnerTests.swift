@@ -92,6 +92,16 @@ struct OwnerTests {
     #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
   }
 
+  @Test("A wrong time in the log does not prolong the other server's maintenance")
+  func maintenanceAfterWrongClock() {
+    let faults = [
+      LongFault(.maintenance, at: 0, during: 97..<318),
+      LongFault(.maintenance, at: 1, during: 105..<885),
+      LongFault(.wrongClock(5205), at: 1, during: 67..<263),
+    ]
+    #expect(OwnerTrial(seed: 1, plan: FaultPlan(servers: 2, faults)).world.violation == nil)
+  }
+
   @Test("A server whose full disk keeps the events from it speaks up if the leader cannot send")
   func onlySenderWithFullDisk() {
     let faults = [

@@ -20,7 +20,9 @@ package struct QuorumWatch: Sendable {
 
   /// Notes whether the server has a quorum now.
   package mutating func note(isHeld: Bool, in cluster: Cluster, at now: Timestamp) {
-    let away = wasHeld ? now : min(now, cluster.lastTime)
+    // A last event in the future has a wrong time. The others may then have left long ago.
+    let lastSeen = cluster.lastTime > now + Trouble.delay ? .epoch : cluster.lastTime
+    let away = wasHeld ? now : lastSeen
     lack = isHeld ? nil : lack ?? Lack(since: now, othersAwaySince: away)
     wasHeld = isHeld
   }
