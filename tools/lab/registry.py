@@ -52,15 +52,17 @@ def add_image(
     entrypoint: list[str] | None = None,
     cmd: list[str] | None = None,
     user: str = "",
+    stop_signal: str = "",
 ) -> None:
     """Makes an image with a layer for each folder or program. A tag is a link to its manifest."""
     layers = [store("layer.v1.tar", layer_bytes(source)) for source in sources]
     if entrypoint is None and sources[-1].is_file():
         entrypoint = ["/" + sources[-1].name]
+    config = {"Entrypoint": entrypoint, "Cmd": cmd, "User": user, "Env": [f"PATH={ENVIRONMENT['PATH']}"]}
     settings = {
         "os": "linux",
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[os.uname().machine],
-        "config": {"Entrypoint": entrypoint, "Cmd": cmd, "User": user, "Env": [f"PATH={ENVIRONMENT['PATH']}"]},
+        "config": config | {"StopSignal": stop_signal},
         "rootfs": {"type": "layers", "diff_ids": [layer["digest"] for layer in layers]},
     }
     content = {"schemaVersion": 2, "config": store("config.v1+json", json.dumps(settings).encode()), "layers": layers}

@@ -1,9 +1,9 @@
 """Plays the page "First application" on three bare machines, as it is written, but with the lab's Kubernetes.
 
-Each command must succeed, and print what the page shows. While a machine is off, its pod must be replaced and
-the page served. Then follow a backup, a restore, a move, an undo, a forbidden connection, a certificate's renewal,
-a repair of the network, and the loss of all machines. At the end, three new machines serve the page over HTTPS.
-No time is judged.
+Each command must succeed, and print what the page shows. Before the page's power cut, a shop with PostgreSQL is
+installed, in the shapes of real charts. It goes on through `reboot --all`, a restore, a move, an undo, a forbidden
+connection, a certificate's renewal, a repair of the network, and the loss of all machines. At the end, three new
+machines serve the page over HTTPS. All is judged by order, and nothing by seconds.
 """
 
 import shutil
@@ -16,6 +16,7 @@ from cluster import objects, ready_condition
 from machines import ROOT, Machine, wait_until
 from support import promises
 from support.page import INVITATION, Command, Copy, File, steps
+from support.power_cut import PowerCut
 from support.reader import type_command
 
 PAGE = ROOT / "Sources/Manual/Start/FirstApplication.md"
@@ -48,7 +49,7 @@ def require_replacement(off: Machine, survivors: set[str]) -> None:
 def play() -> None:
     invitation = ""
     survivors: set[str] = set()
-    has_seen_replacement = False
+    power_cut: PowerCut | None = None
     for step in steps(PAGE.read_text()):
         if isinstance(step, File):
             (bare.DESK_HOME / step.name).write_text(step.text)
@@ -60,14 +61,17 @@ def play() -> None:
             if printed := INVITATION.search(type_command(step, invitation)):
                 invitation = printed[0]
         elif step.is_on:
+            assert power_cut
             require_replacement(machine, survivors)
-            has_seen_replacement = True
+            power_cut.require_failover()
             machine.boot()
         else:
+            power_cut = PowerCut(machine, witness=Machine("n2"))
             survivors = ready_pods(but=machine)
             print(f"{time.strftime('%T')} {machine.name} loses power")
-            machine.power_off()
-    assert has_seen_replacement, "the page switches no machine off and on"
+            power_cut.cut()
+    assert power_cut, "the page switches no machine off"
+    power_cut.require_recovery()
 
 
 @pytest.mark.usefixtures("lab")

@@ -7,60 +7,77 @@ from pathlib import Path
 import bare
 import machines
 from authority import authority, visit
-from cluster import Cluster, Shape, objects, ready_condition
+from bucket import BUCKET, CREDENTIALS, TARGET
+from cluster import SERVERS, Cluster, objects, ready_condition
 from machines import Machine, wait_until, write
 
-from support import bank, notes
+from support import bank, rollouts, shop
 from support.checks import expect, require
 from support.history import delete_namespace, now
+from support.page import Command
 from support.pods import pod
+from support.reader import printed, section
 
 ADDRESS = "10.0.0.200"
 SITE = "shop.example.org"
+EXAMPLE_TARGET = "s3:https://s3.example/bucket"
 POLICY = """
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: friends}
 spec:
-  podSelector: {}
-  ingress: [{from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: friend}}}]}]
+  podSelector: {matchLabels: {app: db}}
+  ingress: [{from: [{podSelector: {}}, {namespaceSelector: {}, podSelector: {matchLabels: {app: friend}}}]}]
 """
-# The namespace of the clients. Its name sorts after `notes`, so its pods would win a clash of identities.
+# The namespace of the clients. Its name sorts after `shop`, so its pods would win a clash of identities.
 KUBECTL = "muster kubectl --namespace visitors"
 
 
+def type_at_home(machine: Machine, line: str, answer: str = "") -> None:
+    """Types a line of the manual in root's home, with the lab's bucket in place of the example."""
+    line = line.strip().replace(EXAMPLE_TARGET, TARGET)
+    print(f"{machine.name}$ {line}\n{machine.shell(f'cd; {line} 2>&1', stdin=answer)}", end="", flush=True)
+
+
+def reboot(server: Machine) -> None:
+    orders = shop.orders(server)
+    rollouts.reboot_all(Cluster(show=lambda _: None, shape=SERVERS))
+    shop.require_orders("the database outlasts a reboot of all machines", server, orders)
+    log = server.shell(f"{shop.IN_DATABASE} cat /data/log")
+    require("it was stopped with its image's signal", "received fast shutdown request" in log)
+
+
 def restore(server: Machine) -> None:
-    notes.deploy(server, "saved")
-    notes.begin_backups(server)
-    notes.write(server, "spoiled")
-    server.shell(f"muster volume restore {notes.CLAIM}")
-    notes.require("a restore brings the saved data back", server, "saved")
+    orders = shop.orders(server)
+    BUCKET.offer(server)
+    type_at_home(server, printed("Tasks/Backups", "Set up scheduled backups", "muster set backup.to="))
+    shop.ask(server, "drop table orders")
+    type_at_home(server, f"muster volume restore {shop.CLAIM}")
+    shop.require_orders("a restore brings a dropped table back", server, orders)
 
 
 def move(server: Machine) -> None:
-    notes.write(server, "moved")
-    target = "n3" if bank.folder(server, notes.CLAIM)[0].name == "n2" else "n2"
-    server.shell(f"muster volume move {notes.CLAIM} {target}")
-    notes.require("a move keeps the data", server, "moved")
-    nodes = [each["spec"]["nodeName"] for each in objects(server, "pods --namespace notes")]
-    require(f"the pod runs on {target}", nodes == [target])
+    orders = shop.orders(server)
+    type_at_home(server, f"muster volume move {shop.CLAIM} n2")
+    shop.require_orders("a move keeps the data", server, orders)
+    require("the database runs on n2", bank.folder(server, shop.CLAIM)[0].name == "n2")
 
 
 def undo(server: Machine) -> None:
-    service = "get service notes --namespace notes --output jsonpath={.spec.clusterIP}"
-    address, before = server.shell(f"muster kubectl {service}"), now()
-    delete_namespace(server, "notes")
-    expect("history has the deletion and its author", server, "muster history ns/notes", "deleted", "muster-admin")
+    service = "get service web --namespace shop --output jsonpath={.spec.clusterIP}"
+    orders, address, before = shop.orders(server), shop.address(server), now()
+    delete_namespace(server, "shop")
+    expect("history has the deletion and its author", server, "muster history ns/shop", "deleted", "muster-admin")
     expect("kubectl shows the past", server, f"muster kubectl --at {before} {service}", address)
-    server.shell("muster undo namespace/notes --yes")
-    notes.require("an undo brings the namespace back with its data", server, "moved")
+    type_at_home(server, "muster undo namespace/shop", answer="yes\n")
+    shop.require_orders("an undo brings the namespace back with its data", server, orders)
     expect("and with its address", server, f"muster kubectl {service}", address)
 
 
 def reaches(server: Machine, client: str) -> bool:
-    """Whether a pod gets the note by the Service's name."""
-    fetch = "/busybox timeout 3 /busybox wget -qO- notes.notes.svc.cluster.local/note || true"
-    return server.shell(f"{KUBECTL} exec {client} -- /busybox sh -c '{fetch}'") == "moved\n"
+    """Whether a pod gets the page of the database's sidecar by the Service's name."""
+    fetch = "/busybox timeout 3 /busybox wget -qO- db.shop.svc.cluster.local:9187 || true"
+    return server.shell(f"{KUBECTL} exec {client} -- /busybox sh -c '{fetch}'") == "metrics\n"
 
 
 def forbid(server: Machine) -> None:
@@ -69,11 +86,11 @@ def forbid(server: Machine) -> None:
     wait_until("its account", lambda: objects(server, "serviceaccounts --namespace visitors"), pause=1)
     server.shell(create, stdin="".join(json.dumps(pod(name, name, server.name)) for name in ("friend", "stranger")))
     wait_until("a connection without a policy", lambda: reaches(server, "stranger"), pause=1)
-    server.shell(f"{notes.KUBECTL} create --validate=false -f -", stdin=POLICY)
+    server.shell(f"{shop.KUBECTL} create --validate=false -f -", stdin=POLICY)
     wait_until("the policy", lambda: not reaches(server, "stranger") and reaches(server, "friend"), pause=1)
     print("holds: a NetworkPolicy forbids one connection, and allows another")
 
-    (guarded,) = objects(server, "pods --namespace notes")
+    (guarded,) = objects(server, "pods --namespace shop --selector app=db")
     impostor = pod("impostor", "impostor", guarded["spec"]["nodeName"])
     impostor["metadata"]["annotations"] = {"kubernetes.io/config.mirror": guarded["metadata"]["uid"]}
     # Otherwise the kubelet deletes it.
@@ -107,32 +124,27 @@ def repair(server: Machine) -> None:
     expect("the cluster is healthy", server, "muster health")
 
 
-def lose_all(server: Machine, package: Path) -> Machine:
-    """Returns the new machine on which the cluster is restored."""
-    notes.write(server, "last")
+def lose_all(server: Machine, package: Path) -> Cluster:
+    """Restores the cluster on three new machines, with the key of another server than the one that made it."""
+    orders = shop.orders(server)
     server.shell("muster backup")
-    key = server.shell("cat /var/lib/muster/backup.key")
-    replacement, _ = bank.folder(server, notes.CLAIM)
+    key = Machine("n3").shell("cat /var/lib/muster/backup.key")
     for machine in machines.machines():
         machine.scrap()
-    bare.add([replacement.name], package)
-    write(replacement.path("/root/backup.key"), key)
-    replacement.install()
-    replacement.shell(f"muster restore {notes.TARGET} --name {replacement.name} --key-file /root/backup.key")
-    replacement.shell("systemctl enable --now muster")
-    notes.require("the data is back after the loss of all machines", replacement, "last")
-    expect("so is the imported image", replacement, "muster ctr images list --quiet", "localhost/web:1")
-    return replacement
-
-
-def regrow(restored: Machine, package: Path) -> Cluster:
-    """Two new machines join the restored one."""
-    names = [name for name in ("n1", "n2", "n3") if name != restored.name]
-    cluster = Cluster(show=lambda _: None, shape=Shape(servers=(restored.name, *names)))
-    bare.add(names, package)
-    for machine in cluster.machines[1:]:
+    cluster = Cluster(show=lambda _: None, shape=SERVERS)
+    bare.add([machine.name for machine in cluster.machines], package)
+    for machine in cluster.machines:
         machine.install()
+    write(server.path("/root/backup.key"), key)
+    write(server.path("/root/s3.env"), CREDENTIALS)
+    for step in section("Tasks/Restore", "Restore the whole cluster")[:2]:
+        assert isinstance(step, Command)
+        type_at_home(server, step.text)
+    server.shell("muster status --wait-ready --timeout 4m")
+    for machine in cluster.machines[1:]:
         cluster.join(machine, "--timeout 4m")
+    shop.require_orders("the data is back after the loss of all machines", server, orders)
+    expect("so is the imported image", server, "muster ctr images list --quiet", "localhost/web:1")
     return cluster
 
 
@@ -171,12 +183,10 @@ def serve_https(cluster: Cluster) -> None:
 def check(package: Path) -> None:
     server = Machine("n1")
     expect("the cluster is healthy", server, "muster health")
-    for step in restore, move, undo, forbid, renew, repair:
+    for step in reboot, restore, move, undo, forbid, renew, repair:
         print(time.strftime("%T"), step.__name__, flush=True)
         step(server)
     print(time.strftime("%T"), "all machines are lost", flush=True)
-    restored = lose_all(server, package)
-    print(time.strftime("%T"), "two machines join", flush=True)
-    cluster = regrow(restored, package)
+    cluster = lose_all(server, package)
     print(time.strftime("%T"), "HTTPS", flush=True)
     serve_https(cluster)
