@@ -14,7 +14,23 @@ permissions:
   contents: read
 
 jobs:
+  # One job, so that both architectures get the same patch of Kubernetes.
+  digests:
+    runs-on: ubuntu-24.04
+    container: swift:6.3.1-bookworm
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$PWD"
+      - run: tools/release/pin-digests
+      - uses: actions/upload-artifact@v6
+        with:
+          name: digests
+          path: Sources/Features/Software/Views/Pin+Digests.swift
+          if-no-files-found: error
+
   build:
+    needs: digests
     strategy:
       fail-fast: false
       matrix:
@@ -27,6 +43,10 @@ jobs:
       - uses: actions/checkout@v5
       # The clone belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$PWD"
+      - uses: actions/download-artifact@v7
+        with:
+          name: digests
+          path: Sources/Features/Software/Views
       - run: tools/release/build "$TAG" /tmp/packages
         env:
           TAG: ${{ inputs.tag }}
@@ -41,7 +61,6 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Only on 26.04 does muster load its own AppArmor profile.
         include:
           - {runner: ubuntu-24.04, builder: ubuntu-24.04}
           - {runner: ubuntu-24.04-arm, builder: ubuntu-24.04-arm}

@@ -58,7 +58,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - id: pages
-        uses: actions/configure-pages@v5
+        uses: actions/configure-pages@v6
       - run: tools/release/gather releases
         env:
           GH_TOKEN: ${{ github.token }}
@@ -77,7 +77,7 @@ jobs:
   site:
     needs: repository
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 25
     permissions:
       contents: read
       pages: write
@@ -94,8 +94,18 @@ jobs:
         with:
           name: repository
           path: .build/site
-      - uses: actions/upload-pages-artifact@v4
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: .build/site
       - id: deploy
-        uses: actions/deploy-pages@v4
+        uses: actions/deploy-pages@v5
+      # Pages serves only the first deployment of a commit from a tag, and reports a later one as a success.
+      - run: |
+          for _ in $(seq 60); do
+            if curl -fsS "$ADDRESS/install.sh?$GITHUB_RUN_ID-$SECONDS" | cmp -s - .build/site/install.sh; then exit 0; fi
+            sleep 10
+          done
+          echo "::error::Pages serves an earlier site. To publish another one, tag a new version."
+          exit 1
+        env:
+          ADDRESS: ${{ needs.repository.outputs.address }}

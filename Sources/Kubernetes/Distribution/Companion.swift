@@ -51,7 +51,7 @@ package struct ProgramVersion: Comparable, Hashable, Sendable, CustomStringConve
   }
 }
 
-/// An operator's choice, like `runc=1.4.4`.
+/// An operator's choice, like `runc=1.4.5`.
 package struct CompanionChoice: Sendable {
   let companion: Companion
   let version: ProgramVersion
@@ -62,7 +62,7 @@ package struct CompanionChoice: Sendable {
       let version = ProgramVersion(parts[1])
     else {
       let names = joinedList(Companion.allCases.map(\.rawValue), "or")
-      throw Failure("\(quoted(text)) is not like runc=1.4.4, with \(names)", .usage)
+      throw Failure("\(quoted(text)) is not like runc=1.4.5, with \(names)", .usage)
     }
     self.companion = companion
     self.version = version

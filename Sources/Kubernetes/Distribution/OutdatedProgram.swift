@@ -5,7 +5,7 @@ import Projections
 /// containerd or runc in a version that is older than its pin.
 package struct OutdatedProgram: Sendable, CustomStringConvertible {
   /// The first versions without a known security hole.
-  private static let safeVersions: [Companion: Substring] = [.containerd: "2.3.7", .runc: "1.4.4"]
+  private static let safeVersions: [Companion: Substring] = [.containerd: "2.3.9", .runc: "1.4.5"]
 
   let companion: Companion
   let version: ProgramVersion

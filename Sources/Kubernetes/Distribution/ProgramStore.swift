@@ -104,7 +104,7 @@ package struct ProgramStore: Sendable {
   package func chunk(of name: String, inSet setName: String, at offset: Int64) throws -> [UInt8] {
     guard let set = try listed.first(where: { $0.name == setName }), set.digests[name] != nil,
       try missing(of: set, among: [name]).isEmpty, offset >= 0
-    else { throw Failure("it lacks that program", .timedOut) }
+    else { throw Failure("it is still fetching that program itself", .timedOut) }
     return try ChunkedFile.chunk(of: "\(path(of: set))/\(name)", at: offset)
   }
 

@@ -68,7 +68,7 @@ extension ControllerCase {
     bench.start()
     try await bench.settle()
     let pod = try #require(bench[Kinds.DaemonSet.self, ingressName]).body["spec"]["template"]
-    #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + "3.7.20"])
+    #expect(pod["spec"]["containers"].elements.map { $0["image"].text } == [image + "3.7.23"])
   }
 
   @Test("A DaemonSet of release 0.4.0 gets today's fields, and keeps an operator's own folder")

@@ -1,4 +1,5 @@
-// `tools/release/check-pins --write` writes the two values in this file. Do not edit them.
+// `tools/release/pin-digests` writes the two values in this file before a release is built. They
+// stay empty in git.
 
 extension Pin {
   /// The patch of Kubernetes that the digests are of; nil without digests.

@@ -14,14 +14,14 @@ package enum Pin: String, CaseIterable, Sendable {
   package var versions: [String] {
     switch self {
     case .kubernetes: ["1.36", "1.34.3"]
-    case .containerd: ["2.3.7", "2.3.6", "2.2.7"]
-    case .runc: ["1.4.4", "1.4.3", "1.4.1"]
+    case .containerd: ["2.3.9", "2.3.7", "2.3.6", "2.2.7"]
+    case .runc: ["1.4.5", "1.4.4", "1.4.3", "1.4.1"]
     case .plugins: ["1.9.1", "1.9.0"]
     case .coredns: ["1.15.0", "1.14.7", "1.14.2"]
-    case .helm: ["4.3.1", "4.2.0"]
+    case .helm: ["4.3.3", "4.3.1", "4.2.0"]
     case .restic: ["0.19.1", "0.18.1"]
     case .lego: ["4.35.2"]
-    case .traefik: ["3.7.20"]
+    case .traefik: ["3.7.23", "3.7.20"]
     // Version 0.9 needs Kubernetes 1.34, and muster runs older releases, too.
     case .metricsServer: ["0.8.1"]
     }
