@@ -62,6 +62,16 @@ check_version() {
   fi
 }
 
+# DPkg::Lock::Timeout does not cover apt's lists, which cloud-init or a daily job may be updating.
+update_lists() { # OPTION...
+  for _ in $(seq 120); do
+    said="$(LC_ALL=C apt-get update -q "$@" 2>&1)" && echo "$said" && return
+    case "$said" in *"Could not get lock"*) sleep 5 ;; *) break ;; esac
+  done
+  echo "$said" >&2
+  return 1
+}
+
 add_repository() {
   was_added=no
   if [ -e $sources ]; then was_added=yes; fi
@@ -69,7 +79,7 @@ add_repository() {
   echo "$key" | base64 -d >$keyring
   printf 'Types: deb\nURIs: %s\nSuites: ./\nSigned-By: %s\n' "$address/packages" $keyring >$sources
   # Only this source, so that a fault of another one is not taken for a fault of muster's.
-  if ! apt-get update -q -o Dir::Etc::SourceList=$sources -o Dir::Etc::SourceParts=- \
+  if ! update_lists -o Dir::Etc::SourceList=$sources -o Dir::Etc::SourceParts=- \
     -o APT::Get::List-Cleanup=no -o APT::Update::Error-Mode=any; then
     if [ $was_added = no ]; then rm $sources $keyring; fi
     fail "apt cannot fetch or verify $address/packages, for the reason above. Nothing was installed."
@@ -77,7 +87,7 @@ add_repository() {
 }
 
 install_package() {
-  apt-get update -q || echo "install.sh: apt cannot update all of its lists, and uses the old ones." >&2
+  update_lists || echo "install.sh: apt cannot update all of its lists, and uses the old ones." >&2
   DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-remove --install-recommends \
     -o DPkg::Lock::Timeout=600 "muster=$version" ||
     fail "apt has not installed muster $version, for the reason above."

@@ -25,6 +25,14 @@ struct GivenSetting {
         "\(place ?? quoted(text)) is not like KEY=VALUE. To remove a setting: muster unset KEY",
         .usage)
     }
+    let laterKeys = (setting.value ?? "").split(whereSeparator: \.isWhitespace).dropFirst()
+      .compactMap { Setting(typed: String($0))?.key }
+    if let second = laterKeys.first(where: { SettingTable.definition(of: $0) != nil }) {
+      let unit = place == nil ? "an argument" : "a line"
+      throw Failure(
+        "\(place ?? escapedForDisplay(setting.key)) also has \(escapedForDisplay(second))=. Give "
+          + "each setting \(unit) of its own", .usage)
+    }
     self.setting = setting
     self.place = place
   }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Basics
 import Glibc
+import Kubernetes
 import Membership
 import NodeKit
 import Platform
@@ -102,8 +103,11 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     let limit = self.timeout.flatMap { $0 == .zero ? nil : $0 } ?? .seconds(10)
     var route = API.status.with(.wait, wait.map { UInt64(clamping: $0.wholeSeconds) })
     if consistent { route = route.with(.consistent).with(.timeout, limit) }
+    // The answer names records that cannot be read.
+    let isStopped = (try? agent.directory.arePodsStopped) == true
     return try await agent.client.statusText(
-      route, format: format.rawValue, on: screen, timeout: timeout + (consistent ? limit : .zero))
+      route, format: format.rawValue, on: screen, isStopped: isStopped,
+      timeout: timeout + (consistent ? limit : .zero))
   }
 
   /// Retries until an agent is ready to answer and kubectl works, or the time is over.
@@ -147,8 +151,7 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     do {
       answer = try await agent.client.call(API.components.with(.brief), timeout: .seconds(10))
     } catch let error as APIError where error.exitCode != .timedOut {
-      // The agent runs no Kubernetes.
-      return nil
+      return try await awaitsPrograms() ? "this node is fetching the binaries" : nil
     } catch let error as Failure where error.exitCode == .timedOut {
       return "the agent does not answer in time"
     }
@@ -162,6 +165,15 @@ struct Status: AsyncParsableCommand, ReportsFaultTolerance {
     } catch  where error.exitStatus.mayPass {
       return "\(error)"
     }
+  }
+
+  /// Returns whether an agent that runs no Kubernetes is about to, as after a restore.
+  private func awaitsPrograms() async throws -> Bool {
+    guard let file = try NodeFile.load(agent.directory), file.role == .controlPlane,
+      let id = file.nodeID
+    else { return false }
+    let cluster = try await agent.state()
+    return cluster.setup[\.programs] != nil && cluster.node(id)?.record.isArbiter == false
   }
 
   /// Waits until nothing prevents the restart of another node.

@@ -9,7 +9,7 @@ extension StatusReport {
 
   /// The first lines. A replayed state cannot tell whether the program was running.
   private var headline: String {
-    (basis == .replayed ? "" : "muster is running\n")
+    (basis == .replayed ? "" : "muster is \(isStopped == true ? "stopped" : "running")\n")
       + "high-availability: \(highAvailability.answer)\n"
   }
 

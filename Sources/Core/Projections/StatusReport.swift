@@ -74,6 +74,8 @@ package struct StatusReport: Codable, Hashable, Sendable {
   package let stakes: [String]
   /// The own problems of a worker that has passed the report on. Only the full text shows them.
   package var workerProblems: [NodeProblem] = []
+  /// True after `muster stop` on the node where the command runs. The command sets it.
+  package var isStopped: Bool?
 
   /// From this difference on, an earlier leader's clock must have been ahead.
   package static let timeAheadLimit: Duration = .seconds(10)

@@ -1,6 +1,7 @@
 import Basics
 import Glibc
 package import Membership
+import NodeKit
 import Platform
 
 /// A Debian package or a tar file of muster, as an operator has named it.
@@ -16,8 +17,10 @@ package struct PackageFile: Sendable {
   }
 
   /// Finds out what a file is. Each node checks that with the program in it.
-  package init(at path: String) async throws {
-    let shown = escapedForDisplay(path)
+  package init(at typed: String) async throws {
+    let shown = escapedForDisplay(typed)
+    // Child programs run in another directory.
+    let path = DataDirectory.absolute(typed)
     guard access(path, R_OK) == 0 else {
       throw Failure(Failure.system("read", shown).message, .usage)
     }

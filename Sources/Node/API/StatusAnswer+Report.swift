@@ -41,7 +41,7 @@ extension StatusAnswer {
     if case .local(let age) = report.basis { sinceLeaderMilliseconds = age?.wholeMilliseconds }
     confirmed = report.basis == .confirmed
     replayed = report.basis == .replayed
-    running = NullableBool(replayed ? nil : true)
+    running = NullableBool(replayed ? nil : report.isStopped != true)
     answeredBy = report.answeredBy
     backup = report.backup
     nodes = report.nodes.rows.map(Node.init)

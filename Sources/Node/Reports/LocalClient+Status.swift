@@ -10,10 +10,12 @@ extension LocalClient {
   /// - Throws: the errors of `call`.
   package func statusText(
     _ route: API.Get<StatusReport> = API.status, format: String, on screen: Screen = .pipe,
-    timeout: Duration
+    isStopped: Bool = false, timeout: Duration
   ) async throws -> String {
-    try await text(of: route, format: format, on: screen, timeout: timeout) {
-      try AnswerRenderer.status($0, format: format, on: screen)
+    try await text(of: route, format: format, on: screen, timeout: timeout) { report in
+      var report = report
+      report.isStopped = isStopped
+      return try AnswerRenderer.status(report, format: format, on: screen)
     }
   }
 

@@ -62,7 +62,7 @@ enum InstallScript {
     install_deb() {
       for _ in $(seq 60); do
         said=$(dpkg --install package 2>&1) && return
-        case $said in *"locked by another process"*) sleep 5 ;; *) break ;; esac
+        case $said in *" locked by "*) sleep 5 ;; *) break ;; esac
       done
       echo "$said"
       return 1

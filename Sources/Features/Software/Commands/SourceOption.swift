@@ -14,7 +14,7 @@ struct SourceOption: ParsableArguments {
   @Option(
     name: .customLong("with"),
     help: ArgumentHelp(
-      "Another version of containerd, runc, cni-plugins or coredns, like runc=1.4.4.",
+      "Another version of containerd, runc, cni-plugins or coredns, like runc=1.4.5.",
       valueName: "program=version"))
   var choices: [String] = []
 

@@ -22,7 +22,8 @@ extension ResticRepository {
     if output.code == 0 { return true }
     let absences = [": No such file or directory", ": Not a directory"]
     let complaint = output.errorLines.last { $0.firstRange(of: "stat: ") != nil } ?? ""
-    if absences.contains(where: complaint.hasSuffix) { return false }
+    // Rust's stat adds the error's number.
+    if absences.contains(where: complaint.contains) { return false }
     let problem =
       output.ending == .timedOut
       ? "\(escapedForDisplay(path)) gives no answer in time" : output.summary
