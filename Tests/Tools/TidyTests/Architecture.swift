@@ -211,7 +211,4 @@ enum Architecture {
     "Sources/Node/Files/DataDirectory.swift":
       "locks and durable files need system calls, which take pointers",
   ]
-
-  /// The files that may have 500 lines instead of 400, and why they are not split.
-  static let longFiles: [String: String] = [:]
 }

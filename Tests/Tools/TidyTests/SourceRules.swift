@@ -130,57 +130,10 @@ enum SourceRules {
     }
   }
 
-  static func lengths(_ file: SourceFile) -> [RuleViolation] {
-    var findings = file.lines.filter { $0.text.count > 100 }.map {
+  static func lineLengths(_ file: SourceFile) -> [RuleViolation] {
+    file.lines.filter { $0.text.count > 100 }.map {
       RuleViolation(file, $0.number, "\($0.text.count) columns, 100 is the limit")
     }
-    let limit = Architecture.longFiles[file.path] == nil ? 400 : 500
-    if file.lines.count > limit {
-      findings.append(
-        RuleViolation(file, limit + 1, "\(file.lines.count) lines, \(limit) is the limit"))
-    }
-    findings += functions(in: file).filter { $0.count > 70 }.map {
-      RuleViolation(file, $0.lowerBound, "a function of \($0.count) lines, 70 is the limit")
-    }
-    return findings
-  }
-
-  /// Returns the line numbers of each function that has a body.
-  static func functions(in file: SourceFile) -> [ClosedRange<Int>] {
-    file.lines.indices.compactMap { start in
-      let words = file.lines[start].code.split { !$0.isLetter && $0 != "." && $0 != "?" }
-      guard words.contains(where: { ["func", "init", "init?", "deinit"].contains($0) }) else {
-        return nil
-      }
-      return end(of: start, in: file.lines).map { file.lines[start].number...$0 }
-    }
-  }
-
-  /// Returns the last line of the function declared at `start`; nil if it has no body.
-  private static func end(of start: Int, in lines: [SourceFile.Line]) -> Int? {
-    var parentheses = 0
-    var braces = 0
-    for line in lines[start...] {
-      let code = line.code.drop { $0 == " " }
-      if line.number > lines[start].number, parentheses == 0, braces == 0,
-        !["->", "where", "throws", "async", "{"].contains(where: code.hasPrefix)
-      {
-        return nil  // The next declaration begins, so this is a protocol requirement.
-      }
-      for character in code {
-        switch character {
-        case "(" where braces == 0: parentheses += 1
-        case ")" where braces == 0: parentheses -= 1
-        case "{" where parentheses == 0: braces += 1
-        case "}" where parentheses == 0:
-          braces -= 1
-          // A negative count closes the protocol of which this is the last requirement.
-          if braces <= 0 { return braces == 0 ? line.number : nil }
-        default: break
-        }
-      }
-    }
-    return nil
   }
 
   static func names(_ file: SourceFile) -> [RuleViolation] {

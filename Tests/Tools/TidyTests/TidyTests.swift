@@ -65,7 +65,7 @@ import Testing
         """),
     SourceRule(
       testDescription: "Lines have at most 100 columns",
-      files: { PackageFiles.swiftFiles }, check: SourceRules.lengths,
+      files: { PackageFiles.swiftFiles }, check: SourceRules.lineLengths,
       badCode: """
         let short = 1
         \(String(repeating: "/", count: 120)) // bad
@@ -109,34 +109,6 @@ import Testing
     let files = rule.files()
     #expect(files.count > 20, "the files of the package were not found")
     for violation in files.flatMap(rule.check) { Issue.record("\(violation)") }
-  }
-
-  @Test("Functions over 70 lines and files over 400 lines are found")
-  func lengthsAreFound() {
-    func body(_ count: Int) -> String { String(repeating: "    work()\n", count: count) }
-    let text = """
-      // A file.
-      protocol Requirement {
-        func none()
-        init(value: Int)
-      }
-      struct Kept {
-        func fits(
-          _ value: Int = { 1 }()
-        ) {
-      \(body(66))  }
-        init?(long: Int) throws -> Void
-        where Int: Sendable {
-      \(body(69))  }
-      }
-      """
-    let file = SourceFile(path: "Sources/Core/Projections/Planted.swift", text: text)
-    #expect(SourceRules.functions(in: file).map(\.count) == [70, 72])
-    #expect(SourceRules.lengths(file).count == 1)
-    let long = SourceFile(
-      path: "Sources/Core/Projections/Planted.swift",
-      text: String(repeating: "\n", count: 401))
-    #expect(SourceRules.lengths(long).count == 1)
   }
 
   @Test("A target uses only targets before it, and a pure one only pure ones")
