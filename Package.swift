@@ -215,7 +215,7 @@ let laws: [Target] = [
   library("EtcdTestClient", "Tests/Support/EtcdTestClient", ["DatastoreServer"]),
   library("FakeKubernetes", "Tests/Support/FakeKubernetes", ["Kubernetes"]),
   library("Fakes", "Tests/Support/Fakes", ["Platform"]),
-  try tests("Tests/Agent/AgentTests", ["Agent", "FakeKubernetes", "Fakes"])
+  try tests("Tests/Agent/AgentTests", ["Agent", "FakeKubernetes", "Fakes", "TestSupport"])
     .adding(
       parts(
         "Agent", of: ["Failover", "Ingress", "Network", "Notifications", "Software", "Volumes"])),

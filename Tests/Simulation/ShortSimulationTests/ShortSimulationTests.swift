@@ -1,8 +1,8 @@
 import Simulator
 import Testing
 
-/// A few seeds of each simulated world. The other targets of this directory search many seeds, so
-/// The part `simulation` builds them with optimisation.
+/// A few seeds of each simulated world. The other targets of this directory search many seeds and
+/// play long plans, so the part `simulation` builds them with optimisation.
 @Suite("A short simulation") struct ShortSimulationTests {
   @Test("The membership keeps its invariants", arguments: UInt64(1)...4)
   func membership(seed: UInt64) {
@@ -24,6 +24,12 @@ import Testing
       let world = FailoverWorld(seed: seed, duration: 300 * second, addressKind: kind)
       #expect(world.violation == nil, "replay: muster-sim --seed \(seed) --seconds 300 --failover")
     }
+  }
+
+  @Test("The owner hears of each fault, and of its end", arguments: UInt64(13)...15)
+  func owner(seed: UInt64) {
+    let world = OwnerTrial(seed: seed, plan: FaultPlan(seed: seed)).world
+    #expect(world.violation == nil, "replay: muster-sim --seed \(seed) --owner")
   }
 
   @Test("A pod always finds its data", arguments: UInt64(11)...12)

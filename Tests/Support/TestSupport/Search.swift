@@ -3,7 +3,7 @@ import Foundation
 /// How many cases the tests of laws try.
 ///
 /// `swift test` is for every edit, so it makes a short run of each long search. The part `searches`
-/// of `tools/test` sets `FULL_SEARCHES`, and runs the suites that it lists in full.
+/// of `tools/test --long` sets `FULL_SEARCHES`, and runs those suites in full.
 package enum Search {
   private static let isFull = ProcessInfo.processInfo.environment["FULL_SEARCHES"] != nil
 

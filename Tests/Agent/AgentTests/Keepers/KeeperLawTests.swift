@@ -4,6 +4,7 @@ import FeatureKit
 import Foundation
 import Platform
 import Projections
+import TestSupport
 import Testing
 
 @testable import Agent
@@ -61,7 +62,7 @@ struct KeeperLawTests {
     "It claims no false success, deletes nothing, reports, recovers, and rests", .serialized,
     arguments: try await all())
   func keeps(_ laws: KeeperLaws) async throws {
-    let (violations, runs) = try await laws.check()
+    let (violations, runs) = try await laws.check(sample: Search.size(short: 8, full: .max))
     for violation in violations { Issue.record("\(laws): \(violation)") }
     print("\(laws): \(runs) runs")
     #expect(runs > 1)

@@ -43,7 +43,8 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
   }
 
   /// Returns the broken laws, and the number of runs.
-  func check() async throws -> (violations: [String], runs: Int) {
+  /// - Parameter sample: about how many of the calls are disturbed, at even distances.
+  func check(sample: Int = .max) async throws -> (violations: [String], runs: Int) {
     var violations: [String] = []
     let (goal, calls) = try await play { bench, node in
       let machine = node.machine
@@ -54,7 +55,9 @@ struct KeeperLaws: Sendable, CustomStringConvertible {
       return reference
     }
     var runs = 1
-    for (number, call) in calls.enumerated() where violations.count < 8 {
+    let distance = max(1, calls.count / sample)
+    for (number, call) in calls.enumerated()
+    where number.isMultiple(of: distance) && violations.count < 8 {
       for fault in FakeMachine.Fault.allCases where call.isProgram || !fault.isNoise {
         let found = try await play { await disturb(number, by: fault, $0, $1, goal: goal) }
         violations += found.map { "\($0), if call \(number) \(fault): \(call.name)" }
