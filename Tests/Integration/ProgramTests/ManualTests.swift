@@ -20,9 +20,13 @@ extension Program {
     func commandsExist() async throws {
       let interface = try await readInterface()
       #expect(Self.pages.count > 10, "the manual was not found")
+      let released = try String(
+        contentsOf: ReleaseTests.fixtures.appending(path: "names.txt"), encoding: .utf8)
       for page in Self.pages {
         for command in try ManualPage(Self.root.appending(path: page)).mentionedCommands {
           let text = command.joined(separator: " ")
+          // The changelog must name what has left since the last release.
+          if page.hasSuffix("/Changelog.md"), released.contains(" muster \(text)\n") { continue }
           #expect(interface.unknownWord(in: command) == nil, "\(page): muster \(text)")
         }
       }

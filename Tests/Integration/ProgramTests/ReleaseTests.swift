@@ -87,8 +87,10 @@ extension Program {
         #expect(restored.objects == recording.objects && restored.revision > recording.revision)
         // The event of the backup is not in the backup.
         let taken = try #require(recording.events.firstIndex { $0.type == "backup.taken" })
-        let events = try await node.events()
-        #expect(events.map(\.hash).starts(with: recording.events[..<taken].map(\.hash)))
+        // An export hides the open invitations, which changes its hashes. That event has the real
+        // hash of the last one before it, and so of all.
+        let last = try #require(try await node.events().dropFirst(taken - 1).first)
+        #expect(try recording.text("history.jsonl").contains(#""upToHash":"\#(last.hash)""#))
         try await node.succeed("verify")
         guard Self.releasesWithSettings.contains(release) else { return }
         try await checkSettings(recording, on: node, isRestored: true)
