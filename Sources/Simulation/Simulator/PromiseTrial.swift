@@ -95,10 +95,20 @@ struct PromiseTrial {
       })
         ?? members.first(where: { isFit($0) == true && !former.contains($0.id) })
     else { return }
+    guard !isOnlyLeaderOnTime(among: voters) else { return }
     objects.count("promises: unfit voters give way")
     if !truth.voters.contains(standby.id), let unfit = voters.first(where: { isFit($0) == false }) {
       fail(.fitVoters, "\(unfit.name) still votes, beside the fit \(standby.name)")
     }
+  }
+
+  /// Returns whether a change of voters waits for an unfit leader, and the clocks of all other
+  /// voters differ from its own. It does not hand over to a wrong clock.
+  private func isOnlyLeaderOnTime(among voters: [SimulatedNode]) -> Bool {
+    guard world.truth.joint != nil, let leader = world.leader, isFit(leader) == false else {
+      return false
+    }
+    return voters.allSatisfy { $0 === leader || abs($0.clock.offset - leader.clock.offset) > 5000 }
   }
 
   /// Requires that no member that was unfit has got a vote which a fit one could have taken.
