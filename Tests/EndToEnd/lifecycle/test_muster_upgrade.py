@@ -22,9 +22,10 @@ ON_TRIAL = "findmnt --mountpoint /usr/bin/muster"
 
 
 def after(package: Path, minor: int = 0, patch: int = 0) -> str:
-    """Returns the version that is so much later than a package's."""
+    """Returns the version that is so much later than a package's. It keeps its length, so 1.0 follows 0.9."""
     numbers = [int(number) for number in version_of(package).split(".")]
-    return f"{numbers[0]}.{numbers[1] + minor}.{numbers[2] + patch}"
+    carry, next_minor = divmod(numbers[1] + minor, 10)
+    return f"{numbers[0] + carry}.{next_minor}.{numbers[2] + patch}"
 
 
 def share(package: Path, name: str, version: str, program: str = "") -> str:
